@@ -71,7 +71,7 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<LessonResult> 
         .renew(false)
         .await?;
     let read = prices
-        .claim(first.fence())
+        .claim_and_read_price(first.fence())
         .await?
         .context("the row has a larger token")?;
     println!(
@@ -81,17 +81,21 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<LessonResult> 
 
     let second = two.lock("price:1").await?;
     let newest = prices
-        .claim(second.fence())
+        .claim_and_read_price(second.fence())
         .await?
         .context("the row has a larger token")?;
-    let newer = prices.write(newest + 10, second.fence()).await?;
+    let newer = prices
+        .write_if_still_claimed(newest + 10, second.fence())
+        .await?;
     println!(
         "the holder of token {} sets the price to {}",
         second.fence(),
         newest + 10
     );
 
-    let older = prices.write(read + 1, first.fence()).await?;
+    let older = prices
+        .write_if_still_claimed(read + 1, first.fence())
+        .await?;
     println!(
         "the holder of token {} wakes up and writes {}: {}",
         first.fence(),
@@ -136,7 +140,7 @@ impl Prices {
 
     /// Makes the row reject smaller tokens from now on, and returns the price. Returns `None` if a
     /// larger token has already claimed the row.
-    async fn claim(&self, token: FencingToken) -> anyhow::Result<Option<i64>> {
+    async fn claim_and_read_price(&self, token: FencingToken) -> anyhow::Result<Option<i64>> {
         let fence = i64::from(token);
         let claim = "UPDATE redlock_example_prices SET fence = ? WHERE id = ? AND fence <= ?";
         let claimed = sqlx::query(claim)
@@ -153,7 +157,11 @@ impl Prices {
 
     /// Sets the price, unless another token has claimed the row since. Returns whether the write
     /// was accepted.
-    async fn write(&self, price: i64, token: FencingToken) -> anyhow::Result<bool> {
+    async fn write_if_still_claimed(
+        &self,
+        price: i64,
+        token: FencingToken,
+    ) -> anyhow::Result<bool> {
         let write = "UPDATE redlock_example_prices SET price = ? WHERE id = ? AND fence = ?";
         let written = sqlx::query(write)
             .bind(price)

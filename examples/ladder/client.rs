@@ -24,14 +24,14 @@ pub(crate) enum Phase {
 
 /// The point just before the nth command of a phase, counting from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Before(pub(crate) Phase, pub(crate) u32);
+pub(crate) struct BeforeCommand(pub(crate) Phase, pub(crate) u32);
 
 /// The fault that a client suffers, and at which point.
 #[derive(Debug)]
 enum Fault {
     None,
-    Die(Before),
-    Pause(Before, Arc<PauseGate>),
+    Die(BeforeCommand),
+    Pause(BeforeCommand, Arc<PauseGate>),
 }
 
 /// Synchronises a paused client with its schedule.
@@ -79,7 +79,7 @@ impl Client {
     }
 
     /// Makes the client die at the given point.
-    pub(crate) fn dying(mut self, at: Before) -> Self {
+    pub(crate) fn dying(mut self, at: BeforeCommand) -> Self {
         self.fault = Fault::Die(at);
         self
     }
@@ -104,7 +104,7 @@ impl Client {
 
     /// Sends one command.
     pub(crate) async fn send<T: FromRedisValue>(&mut self, command: &Cmd) -> anyhow::Result<T> {
-        self.inject_fault().await?;
+        self.count_command_and_inject_fault().await?;
         Ok(command.query_async(&mut self.connection).await?)
     }
 
@@ -115,7 +115,7 @@ impl Client {
         key: &str,
         args: &[&str],
     ) -> anyhow::Result<T> {
-        self.inject_fault().await?;
+        self.count_command_and_inject_fault().await?;
         let script = Script::new(lua);
         let mut call = script.key(key);
         for arg in args {
@@ -124,9 +124,9 @@ impl Client {
         Ok(call.invoke_async(&mut self.connection).await?)
     }
 
-    async fn inject_fault(&mut self) -> anyhow::Result<()> {
+    async fn count_command_and_inject_fault(&mut self) -> anyhow::Result<()> {
         self.commands += 1;
-        let here = Before(self.phase, self.commands);
+        let here = BeforeCommand(self.phase, self.commands);
         match &self.fault {
             Fault::Die(at) if *at == here => return Err(Died.into()),
             Fault::Pause(at, gate) if *at == here => {
@@ -140,7 +140,7 @@ impl Client {
 }
 
 /// A client that runs on its own, up to the point where it pauses.
-pub(crate) struct Paused<T> {
+pub(crate) struct PausedClient<T> {
     gate: Arc<PauseGate>,
     state: TaskState<T>,
 }
@@ -150,10 +150,10 @@ enum TaskState<T> {
     Ended(anyhow::Result<T>),
 }
 
-impl<T: Send + 'static> Paused<T> {
+impl<T: Send + 'static> PausedClient<T> {
     /// Runs `work` with `client` until it reaches the point `at`, or until the work is done.
-    pub(crate) async fn before<F, W>(
-        at: Before,
+    pub(crate) async fn run_until_pause_point<F, W>(
+        at: BeforeCommand,
         mut client: Client,
         work: W,
     ) -> anyhow::Result<Self>

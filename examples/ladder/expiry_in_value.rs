@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use redis::cmd;
 
-use super::client::{Before, Client, Paused, Phase};
+use super::client::{BeforeCommand, Client, PausedClient, Phase};
 use super::lock::{Lock, acquire, millis, random_owner, release};
 use super::set_nx::SetNx;
 use super::set_nx_px::CompareAndDelete;
@@ -50,9 +50,9 @@ impl Lock for ExpiryInValue {
 
 /// `SETNX` and `EXPIRE` in one script, which also sets a ttl on a key without one.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LuaForm;
+pub(crate) struct SetNxExpireInLua;
 
-impl Lock for LuaForm {
+impl Lock for SetNxExpireInLua {
     async fn try_acquire(
         self,
         client: &mut Client,
@@ -76,11 +76,11 @@ pub(crate) async fn clock_skew_row(world: &World) -> anyhow::Result<Row> {
         rung: "expiry in the value, GETSET",
         flaw: "a clock that is ahead takes a lock that is held",
         seen: world
-            .trials(|key| is_taken_early(world, ExpiryInValue, key))
+            .trials(|key| is_taken_early_by_fast_clock(world, ExpiryInValue, key))
             .await?,
         fixed_by: "its Lua form: the server's clock",
         seen_after_fix: world
-            .trials(|key| is_taken_early(world, LuaForm, key))
+            .trials(|key| is_taken_early_by_fast_clock(world, SetNxExpireInLua, key))
             .await?,
     })
 }
@@ -94,7 +94,7 @@ pub(crate) async fn losing_getset_row(world: &World) -> anyhow::Result<Row> {
             .await?,
         fixed_by: "its Lua form: losers write nothing",
         seen_after_fix: world
-            .trials(|key| stays_locked_after_release(world, LuaForm, key))
+            .trials(|key| stays_locked_after_release(world, SetNxExpireInLua, key))
             .await?,
     })
 }
@@ -104,7 +104,7 @@ pub(crate) async fn lua_form_row(world: &World) -> anyhow::Result<Row> {
         rung: "its Lua form",
         flaw: "takes over a held lock that has no expiry",
         seen: world
-            .trials(|key| takes_over_held_lock(world, LuaForm, key))
+            .trials(|key| takes_over_held_lock(world, SetNxExpireInLua, key))
             .await?,
         fixed_by: "SET NX PX and compare-and-delete",
         seen_after_fix: world
@@ -115,12 +115,16 @@ pub(crate) async fn lua_form_row(world: &World) -> anyhow::Result<Row> {
 
 /// One client holds a long lease, and the other client's clock is a minute ahead. Does the other
 /// client get the lock?
-async fn is_taken_early(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
-    let mut holder = world.client().await?;
+async fn is_taken_early_by_fast_clock(
+    world: &World,
+    lock: impl Lock,
+    key: String,
+) -> anyhow::Result<bool> {
+    let mut holder = world.connect_client().await?;
     acquire(lock, &mut holder, &key, LONG_TTL)
         .await?
         .context("the lock is not free")?;
-    let mut other = world.client().await?.with_clock_ahead(2 * LONG_TTL);
+    let mut other = world.connect_client().await?.with_clock_ahead(2 * LONG_TTL);
     Ok(acquire(lock, &mut other, &key, LONG_TTL).await?.is_some())
 }
 
@@ -131,7 +135,7 @@ async fn stays_locked_after_release(
     lock: impl Lock,
     key: String,
 ) -> anyhow::Result<bool> {
-    let mut gone = world.client().await?;
+    let mut gone = world.connect_client().await?;
     acquire(lock, &mut gone, &key, SHORT_TTL)
         .await?
         .context("the lock is not free")?;
@@ -139,19 +143,20 @@ async fn stays_locked_after_release(
     // Wait until the lock has expired by every client's clock, even if the key itself remains.
     tokio::time::sleep(SHORT_TTL + Duration::from_millis(5)).await;
 
-    let taking = Before(Phase::Acquire, 3);
+    let taking = BeforeCommand(Phase::Acquire, 3);
     // Offset one client's clock, so that the two clients write different values.
     let apart = Duration::from_millis(50);
     let mut contenders = Vec::new();
     for client in [
-        world.client().await?,
-        world.client().await?.with_clock_ahead(apart),
+        world.connect_client().await?,
+        world.connect_client().await?.with_clock_ahead(apart),
     ] {
         let key = key.clone();
-        let contending = Paused::before(taking, client, async move |mut client| {
-            let value = acquire(lock, &mut client, &key, LONG_TTL).await?;
-            Ok((client, value))
-        });
+        let contending =
+            PausedClient::run_until_pause_point(taking, client, async move |mut client| {
+                let value = acquire(lock, &mut client, &key, LONG_TTL).await?;
+                Ok((client, value))
+            });
         contenders.push(contending.await?);
     }
     let mut outcomes = Vec::new();
@@ -170,16 +175,16 @@ async fn stays_locked_after_release(
     for (mut winner, value) in winners {
         release(lock, &mut winner, &key, &value).await?;
     }
-    let mut next = world.client().await?;
+    let mut next = world.connect_client().await?;
     Ok(acquire(lock, &mut next, &key, LONG_TTL).await?.is_none())
 }
 
 /// Another client holds the key with a plain SETNX, for example an older version of the program.
 async fn takes_over_held_lock(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
-    let mut holder = world.client().await?;
+    let mut holder = world.connect_client().await?;
     acquire(SetNx, &mut holder, &key, LONG_TTL)
         .await?
         .context("the lock is not free")?;
-    let mut other = world.client().await?;
+    let mut other = world.connect_client().await?;
     Ok(acquire(lock, &mut other, &key, LONG_TTL).await?.is_some())
 }

@@ -27,7 +27,7 @@ pub(crate) use table::Ladder;
 use world::World;
 
 /// Runs all rungs from the bottom to the top, and prints each result.
-pub(crate) async fn climb() -> anyhow::Result<Ladder> {
+pub(crate) async fn run_all_rungs() -> anyhow::Result<Ladder> {
     let started = Instant::now();
     let world = World::start().await?;
     let mut rows = Vec::new();
@@ -35,17 +35,17 @@ pub(crate) async fn climb() -> anyhow::Result<Ladder> {
         println!("{row}");
         rows.push(row);
     };
-    done(no_lock::row(&world).await?);
-    done(set_nx::row(&world).await?);
-    done(set_nx::row_with_expire(&world).await?);
-    done(set_nx_px::row(&world).await?);
-    done(set_nx_px::row_with_owner(&world).await?);
+    done(no_lock::overselling_row(&world).await?);
+    done(set_nx::dead_holder_row(&world).await?);
+    done(set_nx::death_before_expire_row(&world).await?);
+    done(set_nx_px::late_release_row(&world).await?);
+    done(set_nx_px::expiry_between_get_and_del_row(&world).await?);
     done(expiry_in_value::clock_skew_row(&world).await?);
     done(expiry_in_value::losing_getset_row(&world).await?);
     done(expiry_in_value::lua_form_row(&world).await?);
-    done(renewal::row(&world).await?);
-    done(one_node::row(&world).await?);
-    done(paused::row(&world).await?);
+    done(renewal::work_outlasts_lease_row(&world).await?);
+    done(one_node::node_failure_row(&world).await?);
+    done(paused::paused_holder_row(&world).await?);
     Ok(Ladder {
         rows,
         took: started.elapsed(),
@@ -54,12 +54,12 @@ pub(crate) async fn climb() -> anyhow::Result<Ladder> {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<ExitCode> {
-    let ladder = climb().await?;
+    let ladder = run_all_rungs().await?;
     println!(
         "Finished in {:.1} s, on real redis-servers.",
         ladder.took.as_secs_f64()
     );
-    if ladder.is_as_expected() {
+    if ladder.shows_every_flaw_and_fix() {
         return Ok(ExitCode::SUCCESS);
     }
     eprintln!("a flaw did not appear in every trial, or appeared despite its fix");

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use redis::cmd;
 
-use super::client::{Before, Client, Paused, Phase};
+use super::client::{BeforeCommand, Client, PausedClient, Phase};
 use super::lock::{Lock, acquire, release};
 use super::set_nx::SetNx;
 use super::table::Row;
@@ -29,7 +29,7 @@ impl Lock for NoLock {
     }
 }
 
-pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
+pub(crate) async fn overselling_row(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "read the stock, then write it",
         flaw: "two buyers read the same number: oversold",
@@ -42,14 +42,16 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
 /// One unit and two buyers. The second buyer comes between the first one's read and write.
 async fn is_oversold(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
     let stock = format!("{key}:stock");
-    let mut shop = world.client().await?;
+    let mut shop = world.connect_client().await?;
     shop.send::<()>(cmd("SET").arg(&stock).arg(1)).await?;
-    let (first, mut second) = (world.client().await?, world.client().await?);
+    let (first, mut second) = (world.connect_client().await?, world.connect_client().await?);
     let buying = {
         let (key, stock) = (key.clone(), stock.clone());
-        Paused::before(Before(Phase::Work, 2), first, async move |mut client| {
-            buy(lock, &mut client, &key, &stock).await
-        })
+        PausedClient::run_until_pause_point(
+            BeforeCommand(Phase::Work, 2),
+            first,
+            async move |mut client| buy(lock, &mut client, &key, &stock).await,
+        )
     };
     let first = buying.await?;
     let sold_to_second = buy(lock, &mut second, &key, &stock).await?;

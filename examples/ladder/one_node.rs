@@ -13,7 +13,7 @@ use super::world::{LONG_TTL, NODE_TIMEOUT, World};
 /// Each trial stops and starts a server.
 const TRIALS: usize = 5;
 
-pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
+pub(crate) async fn node_failure_row(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "renewed, on one node",
         flaw: "the node dies and forgets the lock: two holders",
@@ -24,16 +24,16 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
 }
 
 async fn trials_on_one_node(world: &World) -> anyhow::Result<FlawCount> {
-    let mut seen = FlawCount::none_of(TRIALS);
+    let mut seen = FlawCount::zero_out_of(TRIALS);
     for _ in 0..TRIALS {
-        let key = world.key();
-        let mut holder = world.client().await?;
+        let key = world.unique_key();
+        let mut holder = world.connect_client().await?;
         acquire(CompareAndDelete, &mut holder, &key, LONG_TTL)
             .await?
             .context("the lock is not free")?;
         world.server().restart(Restart::Empty).await?;
-        let mut other = world.client().await?;
-        seen.count(
+        let mut other = world.connect_client().await?;
+        seen.record_trial(
             acquire(CompareAndDelete, &mut other, &key, LONG_TTL)
                 .await?
                 .is_some(),
@@ -43,9 +43,9 @@ async fn trials_on_one_node(world: &World) -> anyhow::Result<FlawCount> {
 }
 
 async fn trials_on_three_nodes(world: &World) -> anyhow::Result<FlawCount> {
-    let mut seen = FlawCount::none_of(TRIALS);
+    let mut seen = FlawCount::zero_out_of(TRIALS);
     for trial in 0..TRIALS {
-        let key = world.key();
+        let key = world.unique_key();
         let holder = manager_for(world.nodes())?;
         let guard = holder.lock(key.as_str()).await?;
         // `lock` returns as soon as two nodes have replied, so wait until all three have the key.
@@ -57,8 +57,8 @@ async fn trials_on_three_nodes(world: &World) -> anyhow::Result<FlawCount> {
             .await?;
         let other = manager_for(world.nodes())?;
         match other.try_lock(key.as_str()).await {
-            Ok(_) => seen.count(true),
-            Err(LockError::Contended { .. }) => seen.count(false),
+            Ok(_) => seen.record_trial(true),
+            Err(LockError::Contended { .. }) => seen.record_trial(false),
             Err(error) => bail!(error),
         }
         guard.release().await?;

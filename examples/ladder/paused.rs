@@ -22,16 +22,24 @@ const TTL: Duration = Duration::from_secs(2);
 
 /// Whether the store checks tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Store {
+enum StoreFencing {
     AcceptsAnyWrite,
     ChecksTokens,
 }
 
-pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
+pub(crate) async fn paused_holder_row(world: &World) -> anyhow::Result<Row> {
     // Run both sets of trials concurrently, because they mostly wait.
     let (seen, seen_after_fix) = tokio::try_join!(
-        world.few_trials(|key| is_overwritten(world, Store::AcceptsAnyWrite, key)),
-        world.few_trials(|key| is_overwritten(world, Store::ChecksTokens, key)),
+        world.few_trials(|key| is_overwritten_by_paused_holder(
+            world,
+            StoreFencing::AcceptsAnyWrite,
+            key
+        )),
+        world.few_trials(|key| is_overwritten_by_paused_holder(
+            world,
+            StoreFencing::ChecksTokens,
+            key
+        )),
     )?;
     Ok(Row {
         rung: "Redlock, and a paused holder",
@@ -44,7 +52,11 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
 
 /// The first holder is paused between its check of the lease and its write. Does its old work
 /// overwrite the second holder's work?
-async fn is_overwritten(world: &World, store: Store, key: String) -> anyhow::Result<bool> {
+async fn is_overwritten_by_paused_holder(
+    world: &World,
+    store: StoreFencing,
+    key: String,
+) -> anyhow::Result<bool> {
     let (holds, held) = oneshot::channel();
     let (wake, woken) = mpsc::channel();
     let first = {
@@ -56,7 +68,7 @@ async fn is_overwritten(world: &World, store: Store, key: String) -> anyhow::Res
     let second = manager_for(world.nodes())?;
     let guard = second.lock(key.as_str()).ttl(TTL).await?;
     write(
-        &mut world.client().await?,
+        &mut world.connect_client().await?,
         store,
         &key,
         "new",
@@ -66,7 +78,7 @@ async fn is_overwritten(world: &World, store: Store, key: String) -> anyhow::Res
     wake.send(()).context("the first holder is gone")?;
     first.await??;
     let value: String = world
-        .client()
+        .connect_client()
         .await?
         .send(cmd("HGET").arg(data_key(&key)).arg("value"))
         .await?;
@@ -77,7 +89,7 @@ async fn is_overwritten(world: &World, store: Store, key: String) -> anyhow::Res
 
 fn run_paused_holder(
     world: &World,
-    store: Store,
+    store: StoreFencing,
     key: &str,
     holds: oneshot::Sender<()>,
     woken: &mpsc::Receiver<()>,
@@ -89,7 +101,7 @@ fn run_paused_holder(
         let redlock = manager_for(world.nodes())?;
         // Not renewed, because a paused process sends nothing.
         let guard = redlock.lock(key).ttl(TTL).renew(false).await?;
-        let mut client = world.client().await?;
+        let mut client = world.connect_client().await?;
         ensure!(
             guard.is_valid(),
             "the lease expired right after it was acquired"
@@ -102,19 +114,19 @@ fn run_paused_holder(
 
 async fn write(
     client: &mut Client,
-    store: Store,
+    store: StoreFencing,
     key: &str,
     value: &str,
     fence: FencingToken,
 ) -> anyhow::Result<()> {
     let data_key = data_key(key);
     match store {
-        Store::AcceptsAnyWrite => {
+        StoreFencing::AcceptsAnyWrite => {
             client
                 .send(cmd("HSET").arg(data_key).arg("value").arg(value))
                 .await
         }
-        Store::ChecksTokens => {
+        StoreFencing::ChecksTokens => {
             client
                 .run_script(FENCED_WRITE, &data_key, &[value, &fence.to_string()])
                 .await

@@ -18,7 +18,7 @@ const TTL: Duration = Duration::from_secs(2);
 /// The work takes as long as this many leases.
 const WORK_DURATION_IN_LEASES: u32 = 2;
 
-pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
+pub(crate) async fn work_outlasts_lease_row(world: &World) -> anyhow::Result<Row> {
     // Run both sets of trials concurrently, because they mostly wait.
     let (seen, seen_after_fix) = tokio::try_join!(
         world.trials(|key| has_two_holders(world, false, key)),
@@ -35,18 +35,22 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
 
 /// The work takes two leases. Does another client get the lock before it is done?
 async fn has_two_holders(world: &World, renewed: bool, key: String) -> anyhow::Result<bool> {
-    let mut holder = world.client().await?;
+    let mut holder = world.connect_client().await?;
     let value = acquire(CompareAndDelete, &mut holder, &key, TTL)
         .await?
         .context("the lock is not free")?;
     let renewal = if renewed {
-        Some(renew(world.client().await?, key.clone(), value.clone()))
+        Some(spawn_renewal_loop(
+            world.connect_client().await?,
+            key.clone(),
+            value.clone(),
+        ))
     } else {
         None
     };
     // Simulate the work.
     tokio::time::sleep(WORK_DURATION_IN_LEASES * TTL).await;
-    let mut other = world.client().await?;
+    let mut other = world.connect_client().await?;
     let got = acquire(CompareAndDelete, &mut other, &key, LONG_TTL)
         .await?
         .is_some();
@@ -57,7 +61,11 @@ async fn has_two_holders(world: &World, renewed: bool, key: String) -> anyhow::R
     Ok(got)
 }
 
-fn renew(mut client: Client, key: String, value: String) -> JoinHandle<anyhow::Result<()>> {
+fn spawn_renewal_loop(
+    mut client: Client,
+    key: String,
+    value: String,
+) -> JoinHandle<anyhow::Result<()>> {
     tokio::spawn(async move {
         loop {
             tokio::time::sleep(TTL / 3).await;

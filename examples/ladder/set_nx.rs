@@ -7,7 +7,7 @@ use anyhow::ensure;
 use redis::cmd;
 use testkit::eventually_within;
 
-use super::client::{Before, Client, Died, Phase};
+use super::client::{BeforeCommand, Client, Died, Phase};
 use super::lock::{Lock, acquire, millis};
 use super::set_nx_px::SetNxPx;
 use super::table::Row;
@@ -58,8 +58,8 @@ impl Lock for SetNxThenExpire {
     }
 }
 
-pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
-    let holding = Before(Phase::Work, 1);
+pub(crate) async fn dead_holder_row(world: &World) -> anyhow::Result<Row> {
+    let holding = BeforeCommand(Phase::Work, 1);
     Ok(Row {
         rung: "SETNX",
         flaw: "its holder dies: locked for ever",
@@ -73,8 +73,8 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     })
 }
 
-pub(crate) async fn row_with_expire(world: &World) -> anyhow::Result<Row> {
-    let between = Before(Phase::Acquire, 2);
+pub(crate) async fn death_before_expire_row(world: &World) -> anyhow::Result<Row> {
+    let between = BeforeCommand(Phase::Acquire, 2);
     Ok(Row {
         rung: "SETNX, then EXPIRE",
         flaw: "its holder dies between the two: locked for ever",
@@ -92,16 +92,16 @@ pub(crate) async fn row_with_expire(world: &World) -> anyhow::Result<Row> {
 async fn stays_locked_forever(
     world: &World,
     lock: impl Lock,
-    dies: Before,
+    dies: BeforeCommand,
     key: String,
 ) -> anyhow::Result<bool> {
-    let mut holder = world.client().await?.dying(dies);
+    let mut holder = world.connect_client().await?.dying(dies);
     match acquire(lock, &mut holder, &key, SHORT_TTL).await {
         Ok(value) => ensure!(value.is_some(), "the lock is not free"),
         Err(error) => ensure!(error.is::<Died>(), "{error}"),
     }
     drop(holder);
-    let mut other = world.client().await?;
+    let mut other = world.connect_client().await?;
     let left: i64 = other.send(cmd("PTTL").arg(&key)).await?;
     if left == -1 {
         // The key never expires, so there is no use in waiting.

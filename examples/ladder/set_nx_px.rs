@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use redis::cmd;
 
-use super::client::{Before, Client, Paused, Phase};
+use super::client::{BeforeCommand, Client, PausedClient, Phase};
 use super::lock::{Lock, acquire, millis, random_owner, release};
 use super::table::Row;
 use super::world::{LONG_TTL, World};
@@ -93,55 +93,68 @@ async fn set_nx_px(
     Ok(set.map(|_| value))
 }
 
-pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
-    let releasing = Before(Phase::Release, 1);
+pub(crate) async fn late_release_row(world: &World) -> anyhow::Result<Row> {
+    let releasing = BeforeCommand(Phase::Release, 1);
     Ok(Row {
         rung: "SET NX EX, and DEL",
         flaw: "a late holder deletes another client's lock: two holders",
         seen: world
-            .trials(|key| has_two_holders(world, SetNxPx, releasing, key))
+            .trials(|key| has_two_holders_after_late_release(world, SetNxPx, releasing, key))
             .await?,
         fixed_by: "an owner's value, GET before DEL",
         seen_after_fix: world
-            .trials(|key| has_two_holders(world, OwnerGetThenDel, releasing, key))
+            .trials(|key| {
+                has_two_holders_after_late_release(world, OwnerGetThenDel, releasing, key)
+            })
             .await?,
     })
 }
 
-pub(crate) async fn row_with_owner(world: &World) -> anyhow::Result<Row> {
-    let between = Before(Phase::Release, 2);
+pub(crate) async fn expiry_between_get_and_del_row(world: &World) -> anyhow::Result<Row> {
+    let between = BeforeCommand(Phase::Release, 2);
     Ok(Row {
         rung: "owner's value, GET then DEL",
         flaw: "the lock expires after GET: DEL deletes the next holder's",
         seen: world
-            .trials(|key| has_two_holders(world, OwnerGetThenDel, between, key))
+            .trials(|key| has_two_holders_after_late_release(world, OwnerGetThenDel, between, key))
             .await?,
         fixed_by: "compare-and-delete in Lua",
         // A script is a single command, so the pause comes before it.
         seen_after_fix: world
-            .trials(|key| has_two_holders(world, CompareAndDelete, Before(Phase::Release, 1), key))
+            .trials(|key| {
+                has_two_holders_after_late_release(
+                    world,
+                    CompareAndDelete,
+                    BeforeCommand(Phase::Release, 1),
+                    key,
+                )
+            })
             .await?,
     })
 }
 
 /// The first holder releases late: its lock has expired, and the second client has it. Does the
 /// third client get it too?
-async fn has_two_holders(
+async fn has_two_holders_after_late_release(
     world: &World,
     lock: impl Lock,
-    late: Before,
+    late: BeforeCommand,
     key: String,
 ) -> anyhow::Result<bool> {
     let name = key.clone();
-    let first = Paused::before(late, world.client().await?, async move |mut client| {
-        let value = acquire(lock, &mut client, &name, LONG_TTL)
-            .await?
-            .context("the lock is not free")?;
-        release(lock, &mut client, &name, &value).await
-    })
+    let first = PausedClient::run_until_pause_point(
+        late,
+        world.connect_client().await?,
+        async move |mut client| {
+            let value = acquire(lock, &mut client, &name, LONG_TTL)
+                .await?
+                .context("the lock is not free")?;
+            release(lock, &mut client, &name, &value).await
+        },
+    )
     .await?;
     world.expire(&key).await?;
-    let (mut second, mut third) = (world.client().await?, world.client().await?);
+    let (mut second, mut third) = (world.connect_client().await?, world.connect_client().await?);
     let value = acquire(lock, &mut second, &key, LONG_TTL).await?;
     ensure!(value.is_some(), "the expired lock is still held");
     first.resume().await?;

@@ -14,12 +14,12 @@ pub(crate) struct FlawCount {
 
 impl FlawCount {
     /// No trial has had the flaw yet.
-    pub(crate) fn none_of(of: usize) -> Self {
+    pub(crate) fn zero_out_of(of: usize) -> Self {
         Self { times: 0, of }
     }
 
     /// Records whether a trial showed the flaw.
-    pub(crate) fn count(&mut self, showed: bool) {
+    pub(crate) fn record_trial(&mut self, showed: bool) {
         self.times += usize::from(showed);
     }
 }
@@ -56,7 +56,7 @@ pub(crate) struct Ladder {
 
 impl Ladder {
     /// Whether every flaw appeared in every trial, and never with its fix.
-    pub(crate) fn is_as_expected(&self) -> bool {
+    pub(crate) fn shows_every_flaw_and_fix(&self) -> bool {
         self.rows
             .iter()
             .all(|row| row.seen.times == row.seen.of && row.seen_after_fix.times == 0)

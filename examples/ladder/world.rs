@@ -22,7 +22,7 @@ pub(crate) const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 /// deterministic.
 const TRIALS: usize = 20;
 /// The number of trials of a schedule that needs its own threads and takes seconds.
-const FEW_TRIALS: usize = 5;
+const SLOW_SCHEDULE_TRIALS: usize = 5;
 
 /// One server for the simple locks, and three for Redlock.
 #[derive(Clone, Debug)]
@@ -54,12 +54,12 @@ impl World {
     }
 
     /// Connects another client to the single server.
-    pub(crate) async fn client(&self) -> anyhow::Result<Client> {
+    pub(crate) async fn connect_client(&self) -> anyhow::Result<Client> {
         Client::connect(&self.server.url()).await
     }
 
     /// A unique key.
-    pub(crate) fn key(&self) -> String {
+    pub(crate) fn unique_key(&self) -> String {
         format!("lock:{}", self.keys.fetch_add(1, Ordering::Relaxed))
     }
 
@@ -83,7 +83,7 @@ impl World {
     where
         F: Future<Output = anyhow::Result<bool>>,
     {
-        self.run_trials(FEW_TRIALS, schedule).await
+        self.run_trials(SLOW_SCHEDULE_TRIALS, schedule).await
     }
 
     async fn run_trials<F>(
@@ -94,16 +94,16 @@ impl World {
     where
         F: Future<Output = anyhow::Result<bool>>,
     {
-        let mut seen = FlawCount::none_of(trials);
-        for showed in try_join_all((0..trials).map(|_| schedule(self.key()))).await? {
-            seen.count(showed);
+        let mut seen = FlawCount::zero_out_of(trials);
+        for showed in try_join_all((0..trials).map(|_| schedule(self.unique_key()))).await? {
+            seen.record_trial(showed);
         }
         Ok(seen)
     }
 
     /// Expires the key now. Using a short ttl instead could expire it too early on a busy machine.
     pub(crate) async fn expire(&self, key: &str) -> anyhow::Result<()> {
-        self.client()
+        self.connect_client()
             .await?
             .send(cmd("PEXPIRE").arg(key).arg(0))
             .await

@@ -11,7 +11,7 @@ mod ladder;
 
 #[tokio::test]
 async fn each_flawed_lock_in_the_ladder_example_always_fails_and_its_fix_never_does() {
-    let ladder = ladder::climb().await.unwrap();
+    let ladder = ladder::run_all_rungs().await.unwrap();
     let rungs: Vec<_> = ladder.rows.iter().map(|row| row.rung).collect();
     assert_eq!(
         rungs,
@@ -43,7 +43,7 @@ async fn each_flawed_lock_in_the_ladder_example_always_fails_and_its_fix_never_d
             row.seen_after_fix
         );
     }
-    assert!(ladder.is_as_expected());
+    assert!(ladder.shows_every_flaw_and_fix());
 
     for row in &ladder.rows {
         let text = row.to_string();

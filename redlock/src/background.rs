@@ -21,7 +21,7 @@ type LogLine = Box<dyn FnOnce() + Send>;
 
 thread_local! {
     /// The channel to the thread that writes the log. It is only set on the background thread.
-    static LOGGER: OnceCell<mpsc::SyncSender<LogLine>> = const { OnceCell::new() };
+    static LOG_THREAD_SENDER: OnceCell<mpsc::SyncSender<LogLine>> = const { OnceCell::new() };
 }
 
 /// The runtime of the background thread, and the process that started it.
@@ -37,7 +37,7 @@ pub(crate) fn spawn(
         tracing::error!(%error, "failed to start the background thread for lock connections");
     };
     let runtime = match clock {
-        Clock::System => runtime().inspect_err(log_error).ok()?,
+        Clock::System => get_or_start_runtime().inspect_err(log_error).ok()?,
         Clock::Tokio { .. } => Handle::try_current().ok()?,
     };
     Some(runtime.spawn(task).abort_handle())
@@ -45,29 +45,29 @@ pub(crate) fn spawn(
 
 /// Runs `future`, which uses tokio's timers, under any executor.
 ///
-/// NOTE: every public future must go through this function or through [`in_runtime`].
+/// NOTE: every public future must go through this function or through [`with_runtime_context`].
 pub(crate) async fn with_timers<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
-    poll_fn(|cx| in_runtime(|| future.as_mut().poll(cx))).await
+    poll_fn(|cx| with_runtime_context(|| future.as_mut().poll(cx))).await
 }
 
 /// Calls `poll` in the caller's tokio runtime. If the caller has none, the background thread drives
 /// the timers that `poll` creates.
-pub(crate) fn in_runtime<T>(poll: impl FnOnce() -> T) -> T {
+pub(crate) fn with_runtime_context<T>(poll: impl FnOnce() -> T) -> T {
     // Use the caller's runtime if it has one. Check the task id first, because that is cheaper than
     // cloning the runtime's handle.
     if tokio::task::try_id().is_some() || Handle::try_current().is_ok() {
         return poll();
     }
-    let runtime = runtime();
+    let runtime = get_or_start_runtime();
     let _entered = runtime.as_ref().map(Handle::enter);
     poll()
 }
 
 /// Runs `log` on a thread that is allowed to block, so that a full pipe behind the log cannot stop
 /// leases from being renewed.
-pub(crate) fn log(log: impl FnOnce() + Send + 'static) {
-    match logger() {
+pub(crate) fn log_without_blocking(log: impl FnOnce() + Send + 'static) {
+    match log_thread_sender() {
         // Drop the line if the logger's queue is full, because this thread must not block.
         Some(logger) => drop(logger.try_send(Box::new(log))),
         None => log(),
@@ -76,18 +76,20 @@ pub(crate) fn log(log: impl FnOnce() + Send + 'static) {
 
 /// Whether the caller runs on the background thread, and so must not wait for it.
 pub(crate) fn is_background_thread() -> bool {
-    logger().is_some()
+    log_thread_sender().is_some()
 }
 
-fn logger() -> Option<mpsc::SyncSender<LogLine>> {
-    // Use `try_with`, because a manager in another `thread_local!` may be dropped after `LOGGER` is
-    // destroyed.
-    LOGGER.try_with(|logger| logger.get().cloned()).ok()?
+fn log_thread_sender() -> Option<mpsc::SyncSender<LogLine>> {
+    // Use `try_with`, because a manager in another `thread_local!` may be dropped after
+    // `LOG_THREAD_SENDER` is destroyed.
+    LOG_THREAD_SENDER
+        .try_with(|logger| logger.get().cloned())
+        .ok()?
 }
 
 /// Returns the background thread's runtime, starting the thread on the first call. It is started
 /// again after a fork, because the child process inherits no threads.
-pub(crate) fn runtime() -> io::Result<Handle> {
+pub(crate) fn get_or_start_runtime() -> io::Result<Handle> {
     let process = std::process::id();
     let mut started = RUNTIME.lock();
     if let Some((_, handle)) = started.as_ref().filter(|(starter, _)| *starter == process) {
@@ -102,7 +104,7 @@ pub(crate) fn runtime() -> io::Result<Handle> {
     thread::Builder::new()
         .name("redlock".to_owned())
         .spawn(move || {
-            LOGGER.with(|own| drop(own.set(logger)));
+            LOG_THREAD_SENDER.with(|own| drop(own.set(logger)));
             runtime.block_on(std::future::pending::<()>());
         })?;
     *started = Some((process, handle.clone()));

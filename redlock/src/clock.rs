@@ -44,7 +44,7 @@ impl Clock {
     }
 
     /// Returns tokio's clock, with the same time of day at the start of every run.
-    pub(crate) fn reproducible() -> Self {
+    pub(crate) fn tokio_with_fixed_epoch() -> Self {
         let start = Duration::from_secs(1_700_000_000);
         Self::Tokio {
             epoch: start.saturating_sub(tokio_time()),

@@ -121,7 +121,7 @@ impl Lease {
         let lease = Self {
             inner: Arc::new(inner),
         };
-        lease.inner.grant.holders.register(&lease);
+        lease.inner.grant.holders.register_lease(&lease);
         renewals.schedule(&lease);
         lease
     }
@@ -164,7 +164,12 @@ impl Lease {
         let Inner {
             grant, resource, ..
         } = &*self.inner;
-        resource.get_or_init(|| Box::new(Resource::of_keys(grant.claim.keys(), grant.prefix_len)))
+        resource.get_or_init(|| {
+            Box::new(Resource::from_prefixed_keys(
+                grant.claim.keys(),
+                grant.prefix_len,
+            ))
+        })
     }
 
     /// Returns whether another process held this lock, or was waiting for it, in the second before
@@ -201,7 +206,7 @@ impl Lease {
     /// # Ok(()) }
     /// ```
     pub fn validity(&self) -> Duration {
-        self.remaining(self.inner.nodes.clock.now())
+        self.remaining_validity(self.inner.nodes.clock.now())
             .unwrap_or_default()
     }
 
@@ -338,7 +343,7 @@ impl Lease {
 
     /// Returns the remaining validity, or `None` if the lease is over. This has no side effects, so
     /// it is safe to call while holding other mutexes.
-    pub(crate) fn remaining(&self, now: Moment) -> Option<Duration> {
+    pub(crate) fn remaining_validity(&self, now: Moment) -> Option<Duration> {
         let state = self.inner.state.lock();
         let left = state.ends_at().since(now);
         (state.loss.is_none() && !left.is_zero()).then_some(left)
@@ -399,8 +404,8 @@ impl Lease {
 
     /// Records that this lease's guard is gone. Returns `false` if other readers in this process
     /// still need the claim.
-    pub(crate) fn leave_claim(&self) -> bool {
-        self.inner.grant.holders.leave(self)
+    pub(crate) fn leave_claim_and_check_if_last(&self) -> bool {
+        self.inner.grant.holders.leave_and_check_if_last(self)
     }
 
     /// When the client first asked for the claim. This stays the same across hand-overs.
@@ -411,7 +416,7 @@ impl Lease {
     /// Creates a lease for the next task in this process, with the same value on the same nodes. A
     /// reader holds it alongside this lease instead of after it. Returns `None` if the task has to
     /// ask the nodes.
-    pub(crate) fn successor(&self, options: LockOptions) -> Option<Self> {
+    pub(crate) fn lease_for_next_task(&self, options: LockOptions) -> Option<Self> {
         let Inner {
             nodes,
             grant,
@@ -436,7 +441,7 @@ impl Lease {
         let next = Grant {
             start: now,
             deadline: predecessor.deadline,
-            token: predecessor.token_for(&options, now)?,
+            token: predecessor.token_for_successor(&options, now)?,
             ..grant.clone()
         };
         self.new_under_same_claim(next, options)
@@ -445,7 +450,7 @@ impl Lease {
     /// Creates another lease under this claim, which no task has picked up yet. Returns `None` if
     /// the last reader has already left.
     fn new_under_same_claim(&self, grant: Grant, options: LockOptions) -> Option<Self> {
-        if !grant.holders.join() {
+        if !grant.holders.try_add_guard() {
             return None;
         }
         let next = Self::new(&self.inner.nodes, &self.inner.renewals, grant, options);
@@ -455,7 +460,7 @@ impl Lease {
 
     /// Records that a task has picked up this lease after a hand-over. Until then, the lease is not
     /// renewed.
-    pub(crate) fn mark_taken(&self) {
+    pub(crate) fn mark_picked_up(&self) {
         self.inner.state.lock().is_untaken = false;
     }
 
@@ -483,7 +488,9 @@ impl Lease {
         if let Some(loss) = loss {
             metrics::increment_counter("redlock_lost_total", Some(("reason", loss)), 1);
             let claim = Arc::clone(&self.inner.grant.claim);
-            background::log(move || tracing::warn!(keys = ?claim.keys(), %reason, "lease lost"));
+            background::log_without_blocking(
+                move || tracing::warn!(keys = ?claim.keys(), %reason, "lease lost"),
+            );
         } else {
             metrics::record_duration("redlock_validity_left_seconds", None, end.since(now));
         }

@@ -28,7 +28,7 @@ use crate::background;
 use crate::error::{Cause, LockError, NodeError, NodeFailure, ReleaseError, RunError};
 use crate::lease::Lease;
 use crate::protocol::limits::Access;
-use crate::protocol::resource::{Resource, shorten};
+use crate::protocol::resource::{Resource, truncate_for_message};
 use crate::shared::Shared;
 
 /// A request for a lock. After setting its options, either await it to get a [`Guard`], or call
@@ -89,7 +89,7 @@ impl LockRequest {
         }
     }
 
-    pub(crate) fn into_shared(mut self) -> Self {
+    pub(crate) fn with_shared_access(mut self) -> Self {
         self.settings.options.access = Access::Shared;
         self
     }
@@ -274,7 +274,7 @@ impl LockRequest {
     ///
     /// Panics if called from async code on tokio, where it would block other tasks.
     pub fn blocking(self) -> Result<Guard, LockError> {
-        match background::runtime() {
+        match background::get_or_start_runtime() {
             Ok(runtime) => runtime.block_on(self).map(Guard::into_blocking),
             Err(error) => {
                 let error = NodeError::unsent(
@@ -312,7 +312,7 @@ impl Future for LockRequest {
             let wanted = wanted.take().expect("only the first poll takes the names");
             acquire(Arc::clone(shared), wanted, settings.clone()).boxed()
         };
-        background::in_runtime(|| acquiring.get_or_insert_with(start).poll_unpin(cx))
+        background::with_runtime_context(|| acquiring.get_or_insert_with(start).poll_unpin(cx))
     }
 }
 
@@ -329,7 +329,7 @@ impl RequestedNames {
     fn label(&self) -> Cow<'_, str> {
         match self {
             Self::All(resource) => resource.label(),
-            Self::Any(names) => shorten(&names.join(" or ")).into(),
+            Self::Any(names) => truncate_for_message(&names.join(" or ")).into(),
         }
     }
 }

@@ -21,7 +21,7 @@ use crate::protocol::resource::Resource;
 use crate::shared::Shared;
 
 /// How often [`Redlock::close`] and [`Redlock::ready`] poll the status of the nodes.
-const STATUS_POLL_INTERVAL: Duration = Duration::from_millis(1);
+const NODE_STATUS_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// A lock manager over N independent nodes. It is cheap to clone, and clones share their
 /// connections and queues.
@@ -76,7 +76,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn lock(&self, resource: impl Into<Resource>) -> LockRequest {
-        self.request(
+        self.new_lock_request(
             RequestedNames::All(resource.into()),
             RetryPolicy::Wait(self.shared.wait),
         )
@@ -102,7 +102,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock(&self, resource: impl Into<Resource>) -> LockRequest {
-        self.request(RequestedNames::All(resource.into()), RetryPolicy::TRY_LOCK)
+        self.new_lock_request(RequestedNames::All(resource.into()), RetryPolicy::TRY_LOCK)
     }
 
     /// Requests a shared lock, which many readers can hold at once. A writer calls
@@ -129,7 +129,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn lock_shared(&self, resource: impl Into<Resource>) -> LockRequest {
-        self.lock(resource).into_shared()
+        self.lock(resource).with_shared_access()
     }
 
     /// Requests a [shared lock](Self::lock_shared) without waiting, like
@@ -144,7 +144,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock_shared(&self, resource: impl Into<Resource>) -> LockRequest {
-        self.try_lock(resource).into_shared()
+        self.try_lock(resource).with_shared_access()
     }
 
     /// Requests a lock on any one of `names`, waiting until one is free. This works like a
@@ -171,7 +171,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn lock_any(&self, names: impl IntoIterator<Item = impl AsRef<str>>) -> LockRequest {
-        self.request(any_of_names(names), RetryPolicy::Wait(self.shared.wait))
+        self.new_lock_request(any_of_names(names), RetryPolicy::Wait(self.shared.wait))
     }
 
     /// Requests a lock like [`lock_any`](Self::lock_any), but without waiting. It tries each name
@@ -188,7 +188,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock_any(&self, names: impl IntoIterator<Item = impl AsRef<str>>) -> LockRequest {
-        self.request(any_of_names(names), RetryPolicy::TRY_LOCK)
+        self.new_lock_request(any_of_names(names), RetryPolicy::TRY_LOCK)
     }
 
     /// Acquires a lock like [`lock`](Self::lock), but in synchronous code. It blocks the thread for
@@ -238,7 +238,7 @@ impl Redlock {
             })
         });
         let is_ready = || {
-            let has_quorum = nodes.has_quorum();
+            let has_quorum = nodes.has_voting_quorum();
             if !has_quorum && !self.votes().has_quorum() {
                 self.shared.log_restart_guard_wait(&self.node_failures());
             }
@@ -291,7 +291,7 @@ impl Redlock {
             .valid_leases(most)
             .into_iter()
             .filter_map(|lease| {
-                let remaining = lease.remaining(now)?;
+                let remaining = lease.remaining_validity(now)?;
                 Some(HeldLease {
                     keys: lease.claim().keys().to_vec(),
                     fence: lease.fence(),
@@ -325,7 +325,7 @@ impl Redlock {
         has_released
     }
 
-    fn request(&self, wanted: RequestedNames, retry_policy: RetryPolicy) -> LockRequest {
+    fn new_lock_request(&self, wanted: RequestedNames, retry_policy: RetryPolicy) -> LockRequest {
         let request = LockRequest::new(&self.shared, wanted, retry_policy);
         match self.max_hold {
             Some(max_hold) => request.max_hold(max_hold),
@@ -353,7 +353,7 @@ fn any_of_names(names: impl IntoIterator<Item = impl AsRef<str>>) -> RequestedNa
 async fn wait_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {
     let met = async {
         while !condition() {
-            tokio::time::sleep(STATUS_POLL_INTERVAL).await;
+            tokio::time::sleep(NODE_STATUS_POLL_INTERVAL).await;
         }
     };
     background::with_timers(async { tokio::time::timeout(timeout, met).await.is_ok() }).await

@@ -22,10 +22,10 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 pub(crate) use self::floor::LongCountersReason;
+pub(crate) use self::info::{CLUSTER_WITHOUT_INFO_WARNING, UNVERIFIED_CERTIFICATE_WARNING};
 pub use self::info::{NodeInfo, Role};
-pub(crate) use self::info::{UNVERIFIED_WARNING, WHOLE_CLUSTER_WARNING};
 pub use self::peers::Peers;
-pub(crate) use self::primary::{CONFIRMATION_TTL, MIN_DOWN_AFTER};
+pub(crate) use self::primary::{CONFIRMATION_TTL, MIN_SAFE_DOWN_AFTER};
 #[cfg(feature = "tls-no-provider")]
 #[doc(hidden)]
 pub use self::redis::TlsFiles;
@@ -221,7 +221,7 @@ impl Warning {
 
     /// Whether the warning means that another client may get the same lock, in which case the
     /// lock's holder should see it.
-    pub(crate) fn threatens_exclusion(&self) -> bool {
+    pub(crate) fn may_allow_second_holder(&self) -> bool {
         self.kind != WarningKind::Advice
     }
 }

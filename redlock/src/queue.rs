@@ -114,7 +114,7 @@ impl WaitQueue {
     }
 
     /// Returns this process's newest lease on `keys`, as long as some guard still holds its claim.
-    pub(crate) fn holder(&self, keys: &Keys) -> Option<Lease> {
+    pub(crate) fn local_holder(&self, keys: &Keys) -> Option<Lease> {
         self.queues.lock().get(keys)?.holder.clone()
     }
 
@@ -122,7 +122,7 @@ impl WaitQueue {
     /// it `was_valid`, and returns `None`. If no hand-over is possible, the caller must release the
     /// lease on the nodes, and pass the returned value to
     /// [`on_release_decided`](Self::on_release_decided).
-    pub(crate) fn hand_over(
+    pub(crate) fn hand_over_or_track_release(
         &self,
         lease: &Lease,
         was_valid: bool,
@@ -144,7 +144,7 @@ impl WaitQueue {
             is_awaited = !queue.is_unused()
                 || lease.claim().is_shared()
                 || self.has_lock_any.load(Ordering::Relaxed)
-                || self.fairness.may_be_wanted(keys, held_for, now);
+                || self.fairness.may_be_wanted_by_others(keys, held_for, now);
             if is_awaited {
                 let waiting = queue.waiting.get_or_insert_default();
                 waiting.released = Some(Arc::clone(lease.claim()));
@@ -189,14 +189,14 @@ impl WaitQueue {
             let waiting = queue.waiting.as_mut()?;
             if waiting.releasing_since.take().is_none() {
                 // No release was recorded as in flight. Readers of this process can hold the lock
-                // under several claims, and `hand_over` records only the release of the newest. So
-                // an older claim was released, which may have freed the lock. Let the first waiter
-                // ask at once.
+                // under several claims, and `hand_over_or_track_release` records only the release
+                // of the newest. So an older claim was released, which may have
+                // freed the lock. Let the first waiter ask at once.
                 waiting.retry.expected = ExpectedLockState::Free;
             }
             self.fairness
                 .record_own_release(keys, listeners, waiting.held_for, now);
-            waiting.first_waiter(now).cloned()
+            waiting.first_ready_or_oldest_waiter(now).cloned()
         });
         wake(first);
     }
@@ -204,7 +204,7 @@ impl WaitQueue {
     /// Handles a notice from the node at index `node`. `value` is the value of the released lock on
     /// `keys`, or `None` if a release may have been missed. The lock counts as free once a quorum
     /// of nodes has sent the same notice.
-    fn on_notice(&self, keys: &Keys, node: usize, value: Option<&[u8]>) {
+    fn on_release_notice(&self, keys: &Keys, node: usize, value: Option<&[u8]>) {
         let now = self.nodes.clock.now();
         let first = self.with_queue(keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
@@ -230,13 +230,13 @@ impl WaitQueue {
             if is_release {
                 self.fairness.record_other_release(keys, now);
             }
-            let first = waiting.first_waiter(now).cloned()?;
+            let first = waiting.first_ready_or_oldest_waiter(now).cloned()?;
             let Some(turn) = self.fairness.other_turn_length(keys) else {
-                waiting.retry.on_own_turn(is_release, now);
+                waiting.retry.make_due_for_own_turn(is_release, now);
                 return Some(first);
             };
             if is_release && first.has_alternatives {
-                waiting.retry.on_other_turn(now);
+                waiting.retry.schedule_lock_any_poll(now);
             } else if is_release {
                 waiting.retry.postpone_until(now.after(turn));
             }
@@ -287,11 +287,11 @@ impl ResourceQueue {
     /// Gives the successor of `lease` to the first waiting task, and returns that task. Returns
     /// `None` if the task has to ask the nodes instead.
     fn hand_to_first_waiter(&mut self, lease: &Lease, now: Moment) -> Option<Arc<Waiter>> {
-        let first = self.waiting.as_ref()?.first_waiter(now)?;
+        let first = self.waiting.as_ref()?.first_ready_or_oldest_waiter(now)?;
         let waiter = Some(first)
-            .filter(|waiter| waiter.is_polled(now) && waiter.lease.lock().is_none())
+            .filter(|waiter| waiter.is_future_still_polled(now) && waiter.lease.lock().is_none())
             .cloned()?;
-        let next = lease.successor(waiter.options)?;
+        let next = lease.lease_for_next_task(waiter.options)?;
         self.holder = Some(next.clone());
         *waiter.lease.lock() = Some(next);
         Some(waiter)
@@ -304,7 +304,7 @@ impl ResourceQueue {
             .as_ref()
             .filter(|holder| holder.claim().is_shared())?
             .clone();
-        holder.remaining(now)?;
+        holder.remaining_validity(now)?;
         self.hand_to_first_waiter(&holder, now)
     }
 }
@@ -312,10 +312,10 @@ impl ResourceQueue {
 impl WaitState {
     /// Returns the first waiter that is ready for its turn. If none is, returns the oldest waiter,
     /// because waking it may get its future polled again.
-    fn first_waiter(&self, now: Moment) -> Option<&Arc<Waiter>> {
+    fn first_ready_or_oldest_waiter(&self, now: Moment) -> Option<&Arc<Waiter>> {
         self.waiters
             .iter()
-            .find(|waiter| waiter.is_ready(now))
+            .find(|waiter| waiter.can_use_turn(now))
             .or_else(|| self.waiters.front())
     }
 
@@ -326,7 +326,8 @@ impl WaitState {
             .waiters
             .iter()
             .take_while(|other| !Arc::ptr_eq(other, waiter));
-        waiter.is_reader() && before.all(|other| other.is_reader() || !other.is_polled(now))
+        waiter.is_reader()
+            && before.all(|other| other.is_reader() || !other.is_future_still_polled(now))
     }
 
     /// Removes `waiter`, and drops the subscriptions if no waiters are left.

@@ -30,22 +30,22 @@ impl Rng {
     }
 
     /// Returns 20 random bytes, which make an attempt's value unique.
-    pub(crate) fn bytes(&self) -> [u8; 20] {
+    pub(crate) fn lock_value_bytes(&self) -> [u8; 20] {
         let mut bytes = [0; 20];
         // Fall back to the thread's generator if the system's generator fails. That is good enough,
         // because the system has seeded it.
         if !matches!(self, Self::System) || SysRng.try_fill_bytes(&mut bytes).is_err() {
-            self.draw(|rng| rng.fill_bytes(&mut bytes));
+            self.with_generator(|rng| rng.fill_bytes(&mut bytes));
         }
         bytes
     }
 
     /// Returns a random duration between `min` and `max`, inclusive.
-    pub(crate) fn between(&self, min: Duration, max: Duration) -> Duration {
-        self.draw(|rng| rng.random_range(min..=max))
+    pub(crate) fn duration_between(&self, min: Duration, max: Duration) -> Duration {
+        self.with_generator(|rng| rng.random_range(min..=max))
     }
 
-    pub(crate) fn draw<T>(&self, draw: impl FnOnce(&mut dyn rand::Rng) -> T) -> T {
+    pub(crate) fn with_generator<T>(&self, draw: impl FnOnce(&mut dyn rand::Rng) -> T) -> T {
         match self {
             Self::System => {
                 let thread_rng = THREAD_RNG.try_with(Rc::clone);

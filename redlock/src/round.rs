@@ -139,7 +139,7 @@ impl Round {
         }
     }
 
-    fn withdraw(&self) {
+    fn withdraw_unsent_requests(&self) {
         self.is_withdrawn.store(true, Ordering::Relaxed);
     }
 
@@ -202,8 +202,8 @@ impl RoundSnapshot {
             Cause::WrongType,
             "the key never expires, so it is not a lease",
         );
-        let has_waited =
-            self.tally.outcome() == VoteOutcome::Pending || self.has_data_on_minority();
+        let has_waited = self.tally.outcome() == VoteOutcome::Pending
+            || self.has_non_expiring_keys_on_minority();
         let error_of = |node: usize| match &self.responses[node] {
             Some(Ok(Reply::NotHeld)) => Some(lost.clone()),
             Some(Ok(Reply::Held {
@@ -264,19 +264,19 @@ impl RoundSnapshot {
     }
 
     /// How many nodes have a key that never expires.
-    fn data_key_count(&self) -> usize {
+    fn non_expiring_key_count(&self) -> usize {
         self.holders().filter(|(_, left)| left.is_none()).count()
     }
 
     /// Whether keys that never expire are enough by themselves to rule out a quorum.
-    pub(crate) fn is_blocked_by_data(&self) -> bool {
+    pub(crate) fn is_blocked_by_non_expiring_keys(&self) -> bool {
         let nodes = self.responses.len();
-        self.data_key_count() > nodes - quorum(nodes)
+        self.non_expiring_key_count() > nodes - quorum(nodes)
     }
 
     /// Whether there are keys that never expire, but too few to prevent a quorum by themselves.
-    pub(crate) fn has_data_on_minority(&self) -> bool {
-        self.data_key_count() > 0 && !self.is_blocked_by_data()
+    pub(crate) fn has_non_expiring_keys_on_minority(&self) -> bool {
+        self.non_expiring_key_count() > 0 && !self.is_blocked_by_non_expiring_keys()
     }
 
     /// Whether, because of keys that never expire, a quorum would need nodes that have failed or
@@ -284,8 +284,8 @@ impl RoundSnapshot {
     /// a lease to end.
     pub(crate) fn is_blocked_by_data_and_outage(&self) -> bool {
         let replies = self.responses.iter().flatten().flatten().count();
-        self.has_data_on_minority()
-            && replies - self.data_key_count() < quorum(self.responses.len())
+        self.has_non_expiring_keys_on_minority()
+            && replies - self.non_expiring_key_count() < quorum(self.responses.len())
     }
 
     pub(crate) fn granted_tokens(&self) -> impl Iterator<Item = FencingToken> + Clone {

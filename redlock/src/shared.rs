@@ -93,7 +93,10 @@ impl Shared {
     /// Creates a claim on `keys` with a unique value. The value starts with `owner`, or by default
     /// with the manager's owner label.
     pub(crate) fn new_claim(&self, keys: &Keys, access: Access, owner: Option<&str>) -> Arc<Claim> {
-        let value = new_lock_value(owner.unwrap_or(&self.owner), self.nodes.rng.bytes());
+        let value = new_lock_value(
+            owner.unwrap_or(&self.owner),
+            self.nodes.rng.lock_value_bytes(),
+        );
         let life = self.nodes.limits.long_counter_ttl();
         let claim = Claim::new(Arc::clone(keys), value).remembered_for(life);
         Arc::new(match access {
@@ -105,7 +108,7 @@ impl Shared {
     /// Whether this manager holds a lease on `keys` with this `value`.
     pub(crate) fn holds_lease_with_value(&self, keys: &Keys, value: &[u8]) -> bool {
         let is_its_value = |lease: Lease| lease.claim().value().as_bytes() == value;
-        self.queue.holder(keys).is_some_and(is_its_value)
+        self.queue.local_holder(keys).is_some_and(is_its_value)
     }
 
     /// Logs that requests are waiting, if any of the failed nodes is still under the restart guard.
@@ -140,15 +143,15 @@ impl Shared {
             .filter_map(|key| self.largest_tokens.get(key))
             .max();
         first
-            .above(range - 1)
-            .max(seen.and_then(|seen| seen.above(range)))
+            .checked_add(range - 1)
+            .max(seen.and_then(|seen| seen.checked_add(range)))
             .unwrap_or(first)
     }
 
     /// Remembers a granted `token`, unless the wall clock has already passed it, in which case the
     /// next proposal will be larger anyway. If the clock is later set back, the counters on the
     /// nodes still raise the token.
-    pub(crate) fn remember_token(&self, keys: &[String], token: FencingToken) {
+    pub(crate) fn remember_token_if_ahead_of_clock(&self, keys: &[String], token: FencingToken) {
         if token.get() < self.nodes.clock.unix_micros() {
             return;
         }
@@ -184,6 +187,6 @@ impl Drop for Shared {
     /// no keys behind.
     fn drop(&mut self) {
         self.renewals.close();
-        self.nodes.flush_releases();
+        self.nodes.block_until_releases_delivered();
     }
 }

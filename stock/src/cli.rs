@@ -43,7 +43,7 @@ const SERVICE_LOG_FILTER: &str = "info,sqlx=error,redlock=warn,stock::service::l
 const USAGE_EXIT_STATUS: u8 = 2;
 
 /// Tells users who pass a configuration file what to do instead.
-const CONFIG_FILE_ADVICE: &str = "stock does not read a configuration file. Pass each setting as \
+const NO_CONFIG_FILE_ADVICE: &str = "stock does not read a configuration file. Pass each setting as \
     a variable or a flag, such as DATABASE_URL or --database-url for `database_url`. To list the \
     settings, run `stock config` without STOCK_CONFIG and --config";
 
@@ -77,9 +77,9 @@ struct Cli {
 enum Command {
     Serve(serve::Serve),
     Demo(demo::Demo),
-    #[command(mut_args = show_only_settings(command_inventory::FLAG_PREFIXES))]
+    #[command(mut_args = show_only_settings(command_inventory::SHOWN_FLAG_PREFIXES))]
     Import(import::Import),
-    #[command(mut_args = show_only_settings(command_inventory::FLAG_PREFIXES))]
+    #[command(mut_args = show_only_settings(command_inventory::SHOWN_FLAG_PREFIXES))]
     Export(export::Export),
     Config(Show),
     #[command(mut_args = show_only_settings(&["bind", "tls"]))]
@@ -94,7 +94,7 @@ enum Command {
     Restore(backup::Restore),
     #[command(mut_args = show_only_settings(&["database-url", "database-password"]))]
     Copy(copy::CopyDatabase),
-    #[command(mut_args = show_only_settings(resident::FLAG_PREFIXES))]
+    #[command(mut_args = show_only_settings(resident::SHOWN_FLAG_PREFIXES))]
     Reconcile(resident::Reconcile),
     /// Manages records whose stock is kept in Redis (STOCK_REPOSITORY=resident).
     #[command(subcommand)]
@@ -159,8 +159,8 @@ impl Command {
 /// Runs the command that the arguments name.
 #[tokio::main]
 pub async fn main() -> ExitCode {
-    if let Some(name) = config_file_option() {
-        logging::report_error(&format!("{name} cannot be used: {CONFIG_FILE_ADVICE}"));
+    if let Some(name) = passed_config_file_option() {
+        logging::report_error(&format!("{name} cannot be used: {NO_CONFIG_FILE_ADVICE}"));
         return ExitCode::from(USAGE_EXIT_STATUS);
     }
     let matches = without_unusable_variables(Cli::command())
@@ -182,7 +182,7 @@ pub async fn main() -> ExitCode {
 /// Returns the name of the flag or variable if the user passed a configuration file, which the
 /// first release supported. Silently ignoring the file would start the service on an empty database
 /// and without its token.
-fn config_file_option() -> Option<&'static str> {
+fn passed_config_file_option() -> Option<&'static str> {
     let is_flag = |word: &str| word == "--config" || word.starts_with("--config=");
     if std::env::args_os().any(|word| is_flag(&word.to_string_lossy())) {
         return Some("--config");
@@ -194,7 +194,7 @@ fn config_file_option() -> Option<&'static str> {
 /// Prints the error in clap's format and exits. Masks any argument that might be a token or a URL
 /// with a password.
 fn exit_with_usage_error(error: &clap::Error) -> ! {
-    if let Some(message) = explain_carriage_return(&Cli::command(), error) {
+    if let Some(message) = explain_carriage_return_error(&Cli::command(), error) {
         logging::report_error(&message);
         std::process::exit(USAGE_EXIT_STATUS.into());
     }
@@ -209,7 +209,7 @@ fn exit_with_usage_error(error: &clap::Error) -> ! {
                 .map_or(&*word, |(_, value)| value);
             text.replace(value, "***")
         });
-    if error.use_stderr() && logging::is_json() {
+    if error.use_stderr() && logging::is_log_format_json() {
         logging::report_error(masked.trim_end());
         std::process::exit(error.exit_code());
     }
@@ -285,7 +285,7 @@ fn warn_about_carriage_returns() {
 
 /// Returns a clearer message than clap's if the rejected value came from a variable that ends with
 /// a carriage return.
-fn explain_carriage_return(program: &clap::Command, error: &clap::Error) -> Option<String> {
+fn explain_carriage_return_error(program: &clap::Command, error: &clap::Error) -> Option<String> {
     if error.kind() != ErrorKind::ValueValidation {
         return None;
     }

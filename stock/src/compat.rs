@@ -1,7 +1,7 @@
 //! A second way to read and write in a transaction, kept only because it is part of the released
 //! API.
 //!
-//! The engine writes with [`Transaction::lock_and_read`], [`UnitOfWork::decide`],
+//! The engine writes with [`Transaction::lock_and_read`], [`UnitOfWork::apply_or_replay`],
 //! [`UnitOfWork::into_changeset`] and [`Transaction::save`]. These are private, so their types can
 //! grow. The public methods here let another program build its own repository, and such programs
 //! must keep compiling. Each method converts from or to the released types, and calls the engine's
@@ -24,7 +24,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::request::{Change, OrderId, Request};
 use crate::domain::unit_of_work::{Answer, Changeset, Rejection, UnitOfWork, Writes};
-use crate::store::{LockWait, StoreError, Transaction};
+use crate::store::{RowLockWait, StoreError, Transaction};
 
 /// Identifies a hold by the database id of its record and by its order.
 type HoldKey = (u64, OrderId);
@@ -67,7 +67,7 @@ impl UnitOfWork {
     ///
     /// [`Rejection`]. Then nothing has changed.
     pub fn apply(&mut self, request: &Request) -> Result<Answer, Rejection> {
-        let decided = self.decide(request);
+        let decided = self.apply_or_replay(request);
         Ok(decided.map_err(|rejected| rejected.rejection)?.answer)
     }
 
@@ -92,13 +92,13 @@ impl Transaction {
         &mut self,
         keys: &[StockKey],
     ) -> Result<Option<Vec<StockRow>>, StoreError> {
-        self.lock_rows_within(keys, LockWait::Short).await
+        self.try_lock_rows_within(keys, RowLockWait::Short).await
     }
 
     /// Like [`lock_rows`](Self::lock_rows), but does not wait: rows that other transactions have
     /// locked are left out.
     pub async fn lock_free_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.lock_rows_with(keys, LockWait::None).await
+        self.lock_rows_with_wait(keys, RowLockWait::None).await
     }
 
     /// Adds entries to the log. [`StoreError::DuplicateRequest`] if another transaction has applied

@@ -35,9 +35,9 @@ use self::commit_loop::Queue;
 pub(crate) use self::job::{ForwardingConditions, Job, JobError, JobResult};
 pub(crate) use self::leases::LeaseQueuing;
 use self::transaction::{JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner};
-pub(crate) use self::waits::{Timeline, Wait, Waits};
+pub(crate) use self::waits::{Wait, WaitTimeline, Waits};
 use crate::metrics::RepositoryMetrics;
-use crate::store::{LockWait, Store};
+use crate::store::{RowLockWait, Store};
 
 /// How long a job waits in the commit loop unless [`Engine::with_queue_timeout`] changes it.
 const DEFAULT_QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -99,16 +99,16 @@ impl Engine {
         job.request.check()?;
         match &self.queue {
             Some(queue) => queue.submit(job, self.queue_timeout).await,
-            None => Box::pin(self.run_alone(&job)).await,
+            None => Box::pin(self.run_in_own_transaction(&job)).await,
         }
     }
 
     /// Runs a job in a transaction of its own. If another open transaction has inserted one of the
     /// job's unique keys, the job waits without keeping its rows locked.
-    async fn run_alone(&self, job: &Job) -> JobResult {
+    async fn run_in_own_transaction(&self, job: &Job) -> JobResult {
         let leases = Leases::new();
         loop {
-            let mut outcomes = self.runner.run([job], LockWait::Long, &leases).await;
+            let mut outcomes = self.runner.run([job], RowLockWait::Long, &leases).await;
             match outcomes.swap_remove(0) {
                 JobOutcome::KeyTaken if job.arrived.elapsed() < self.queue_timeout => {
                     tokio::time::sleep(TAKEN_KEY_RETRY_DELAY).await;
@@ -120,14 +120,14 @@ impl Engine {
 
     /// Runs background jobs in a transaction of their own, without leases. Gives up soon if another
     /// transaction keeps a row locked, because clients need the connection.
-    pub(crate) async fn run_together(&self, jobs: Vec<Job>) -> Vec<JobResult> {
+    pub(crate) async fn run_background_batch(&self, jobs: Vec<Job>) -> Vec<JobResult> {
         if let Err(invalid) = jobs.iter().try_for_each(|job| job.request.check()) {
             return vec![Err(invalid.into()); jobs.len()];
         }
         let lock_wait = if self.store().has_several_write_connections() {
-            LockWait::Medium
+            RowLockWait::Medium
         } else {
-            LockWait::Short
+            RowLockWait::Short
         };
         let outcomes = self.runner.run(&jobs, lock_wait, &Leases::new()).await;
         outcomes

@@ -73,7 +73,7 @@ impl HoldExpiry {
         // once.
         let mut is_failing = false;
         loop {
-            let (name, error) = match self.pass_under_lock().await {
+            let (name, error) = match self.run_pass_if_lock_is_free().await {
                 Ok(Some(PassProgress { error: None, .. })) => ("done", None),
                 Ok(Some(PassProgress { error, .. })) => ("failed", error),
                 Ok(None) => ("elsewhere", None),
@@ -105,19 +105,22 @@ impl HoldExpiry {
     ///
     /// As [`run`](Self::run).
     pub async fn pass(&self) -> Result<Option<ExpiryReport>, StoreError> {
-        Ok(self.pass_under_lock().await?.map(|pass| pass.report))
+        Ok(self
+            .run_pass_if_lock_is_free()
+            .await?
+            .map(|pass| pass.report))
     }
 
-    async fn pass_under_lock(&self) -> Result<Option<PassProgress>, StoreError> {
+    async fn run_pass_if_lock_is_free(&self) -> Result<Option<PassProgress>, StoreError> {
         let Some(lock) = self.repository.store().expiry_lock().await? else {
             return Ok(None);
         };
-        let pass = self.unlock_all_pages().await;
+        let pass = self.unlock_all_expired_holds().await;
         lock.end().await;
         pass.map(Some)
     }
 
-    async fn unlock_all_pages(&self) -> Result<PassProgress, StoreError> {
+    async fn unlock_all_expired_holds(&self) -> Result<PassProgress, StoreError> {
         let store = self.repository.store();
         let mut pass = PassProgress::default();
         let mut after = None;
@@ -144,9 +147,9 @@ impl HoldExpiry {
     async fn unlock(&self, holds: Vec<Hold>, pass: &mut PassProgress) {
         let mut jobs = expiry_jobs(holds);
         for job in jobs.extract_if(.., |job| uses_failed_records(&pass.failed_records, job)) {
-            count_holds(&mut pass.report.failed, &job, "failed");
+            add_holds_to_total_and_metric(&mut pass.report.failed, &job, "failed");
         }
-        let at_once = self.repository.store().write_connections() / WRITE_CONNECTION_DIVISOR;
+        let at_once = self.repository.store().max_write_connections() / WRITE_CONNECTION_DIVISOR;
         let mut transactions = stream::iter(group_by_record(jobs))
             .map(|jobs| async move { (self.repository.run_together(jobs.clone()).await, jobs) })
             .buffer_unordered(at_once.max(1));
@@ -164,7 +167,7 @@ fn expiry_jobs(mut holds: Vec<Hold>) -> Vec<Job> {
     holds
         .chunk_by(|a, b| a.ends_at() == b.ends_at() && a.order_id == b.order_id)
         .flat_map(|together| together.chunks(MAX_CHANGES))
-        .filter_map(Hold::expire_together)
+        .filter_map(Hold::request_to_expire_all)
         .map(Job::new)
         .collect()
 }
@@ -204,21 +207,23 @@ impl PassProgress {
     /// Counts the outcome of the holds of a job.
     fn add(&mut self, job: &Job, result: JobResult) {
         let changed = [Code::HoldChanged, Code::HoldNotFound, Code::RequestConflict];
-        match result.map_err(JobError::into_error) {
-            Ok(answer) if !answer.replayed => count_holds(&mut self.report.expired, job, "expired"),
+        match result.map_err(JobError::into_repository_error) {
+            Ok(answer) if !answer.replayed => {
+                add_holds_to_total_and_metric(&mut self.report.expired, job, "expired")
+            }
             Err(error) if !changed.contains(&error.code()) => {
-                count_holds(&mut self.report.failed, job, "failed");
+                add_holds_to_total_and_metric(&mut self.report.failed, job, "failed");
                 if self.failed_records.insert(job.keys.clone()) {
                     tracing::debug!(error = %chain(&error), keys = ?job.keys, "cannot unlock expired holds");
                 }
                 self.error.get_or_insert(error);
             }
-            _ => count_holds(&mut self.report.changed, job, "changed"),
+            _ => add_holds_to_total_and_metric(&mut self.report.changed, job, "changed"),
         }
     }
 }
 
-fn count_holds(total: &mut u64, job: &Job, outcome: &'static str) {
+fn add_holds_to_total_and_metric(total: &mut u64, job: &Job, outcome: &'static str) {
     let holds = job.request.changes.len() as u64;
     *total += holds;
     counter!("stock_swept_holds_total", "outcome" => outcome).increment(holds);

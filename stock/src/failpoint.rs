@@ -54,7 +54,7 @@ pub(crate) fn leak_if_planted() {
 
 /// A planted bug: five seconds after the first transaction, all further ones fail.
 #[cfg(feature = "failpoints")]
-pub(crate) fn is_stalled() -> bool {
+pub(crate) fn is_planted_stall_active() -> bool {
     use std::sync::LazyLock;
     use std::time::{Duration, Instant};
 

@@ -9,10 +9,10 @@ mod import;
 mod quoting;
 mod read;
 
-pub(crate) use self::error::{Problem, Topic};
+pub(crate) use self::error::{RowProblem, WarningTopic};
 pub(crate) use self::export::export;
-pub(crate) use self::import::{BatchReport, Import, RowOutcome, Survey};
+pub(crate) use self::import::{BatchReport, FirstPassFindings, Import, RowOutcome};
 pub(crate) use self::quoting::{quoted, shell_argument};
 pub(crate) use self::read::file::StockFile;
 pub(crate) use self::read::options::{Absent, Options};
-pub(crate) use self::read::source::Source;
+pub(crate) use self::read::source::RereadableFile;

@@ -73,7 +73,7 @@ impl Forwarding {
             config.request_timeout,
         );
         let sender = Arc::new(sender);
-        router.attach(Arc::<Sender>::downgrade(&sender));
+        router.attach_sender(Arc::<Sender>::downgrade(&sender));
         let background = tokio::spawn({
             let member = member.clone();
             let election = election.clone();
@@ -95,8 +95,8 @@ impl Forwarding {
 
     /// Steps down as the writer because the instance is shutting down. The instance can still
     /// forward requests to the next writer.
-    pub(crate) fn leave(&self) {
-        self.member.leave();
+    pub(crate) fn step_down_for_shutdown(&self) {
+        self.member.mark_leaving();
         self.election.resign();
     }
 
@@ -105,7 +105,7 @@ impl Forwarding {
     }
 
     /// The address of the writer, if that is another instance and it responds.
-    pub(crate) fn other_writer(&self) -> Option<String> {
+    pub(crate) fn other_writer_address(&self) -> Option<String> {
         match self.election.writer() {
             Writer::Other(peer) if peer.is_responding() => Some(peer.address().to_owned()),
             _ => None,

@@ -27,7 +27,7 @@ pub use self::local_node::LocalNode;
 pub use self::lock_nodes::{Locks, lock_nodes};
 
 use self::background::BackgroundJobs;
-pub(crate) use self::background::warm_up;
+pub(crate) use self::background::warm_cache_once_subscribed;
 pub(crate) use self::config::{Config, LockSource};
 use self::repository::UncachedRepository;
 use self::requirements::prepare_database;
@@ -60,12 +60,12 @@ impl Instance {
     /// or for lock nodes that differ from those of the other instances. Otherwise the error names
     /// the server that does not respond, and the cause. All parts are closed again.
     pub async fn open(settings: &Settings, mode: Mode) -> anyhow::Result<Self> {
-        Self::open_with(&Config::from_settings(settings, mode)?).await
+        Self::open_with_config(&Config::from_settings(settings, mode)?).await
     }
 
     /// Like [`open`](Self::open), but takes the internal [`Config`], which can gain fields that the
     /// public [`Settings`] cannot.
-    pub(crate) async fn open_with(config: &Config) -> anyhow::Result<Self> {
+    pub(crate) async fn open_with_config(config: &Config) -> anyhow::Result<Self> {
         failpoint::plant_from_env();
         let locks = Locks::new(config)?;
         let writers = match config.repository {
@@ -90,14 +90,14 @@ impl Instance {
         // The store has no identity while two database hosts accept writes, because it then uses
         // neither. A long-running service can wait until only one does, so it postpones the startup
         // checks in `prepare_database`. A one-off command runs them now, and fails at once.
-        let is_postponed = config.has_background_jobs && store.identity().is_none();
+        let is_postponed = config.has_background_jobs && store.database_identity().is_none();
         if !is_postponed {
             prepare_database(config, &store).await?;
         }
         let uncached = UncachedRepository::open(config, &store, &locks).await?;
         let cache_settings = cache::Settings {
             redis: config.redis.clone(),
-            database: store.identity(),
+            database: store.database_identity(),
             capacity: config.cache_capacity,
             ..cache::Settings::default()
         };
@@ -111,7 +111,9 @@ impl Instance {
             .map_or_else(|| uncached.repository(), |cache| Arc::new(cache) as Arc<_>);
         if let Some(cache) = cache.clone().filter(|_| !config.cache_warm.is_empty()) {
             let keys = config.cache_warm.clone();
-            tokio::spawn(async move { warm_up(&cache, cache.warm(&keys)).await });
+            tokio::spawn(
+                async move { warm_cache_once_subscribed(&cache, cache.warm(&keys)).await },
+            );
         }
         let background = config.has_background_jobs.then(|| {
             let jobs = BackgroundJobs {

@@ -47,7 +47,7 @@ use self::skus::SkuCache;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::sku::{Sku, WithSku};
-use crate::instance::{Instance, warm_up};
+use crate::instance::{Instance, warm_cache_once_subscribed};
 use crate::repository::{Read, StockRepository};
 use crate::settings::WarmList;
 use crate::store::Store;
@@ -118,7 +118,7 @@ impl Inventory {
         keys.dedup();
         let mut records = match self.instance.cache() {
             Some(cache) => cache.read_many(&keys).await?,
-            None => Box::pin(self.read_without_cache(&keys)).await?,
+            None => Box::pin(self.read_with_resident_records(&keys)).await?,
         };
         records.sort_unstable_by_key(|record| record.id);
         self.with_skus(records, |record| record.key).await
@@ -126,7 +126,10 @@ impl Inventory {
 
     /// Reads records for the resident repository, which has no cache. Resident records are read
     /// from Redis, because their database rows lack the orders that are not written back yet.
-    async fn read_without_cache(&self, keys: &[StockKey]) -> Result<Vec<StockRecord>, Error> {
+    async fn read_with_resident_records(
+        &self,
+        keys: &[StockKey],
+    ) -> Result<Vec<StockRecord>, Error> {
         let rows = self.store().read_with_shared_query(keys).await?;
         let read = |row: StockRow| async move {
             if row.resident_epoch.is_none() {
@@ -146,7 +149,7 @@ impl Inventory {
             self.variants_of(&list.skus).await?;
             Ok::<_, Error>(cache.warm_list(&list).await?)
         };
-        warm_up(cache, load).await;
+        warm_cache_once_subscribed(cache, load).await;
     }
 
     /// Finishes requests in flight, releases leases and closes the connections, for all clones.

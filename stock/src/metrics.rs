@@ -21,7 +21,7 @@ const DURATION_BUCKETS: [f64; 14] = [
 ];
 
 /// The upper bounds of the buckets for histograms that count requests.
-const COUNT_BUCKETS: [f64; 11] = [
+const REQUEST_COUNT_BUCKETS: [f64; 11] = [
     1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0, 1024.0,
 ];
 
@@ -36,7 +36,7 @@ pub fn install() {
             .set_buckets_for_metric(Matcher::Suffix("_seconds".into()), &DURATION_BUCKETS)
             .ok()?;
         let builder = builder
-            .set_buckets_for_metric(Matcher::Suffix("_requests".into()), &COUNT_BUCKETS)
+            .set_buckets_for_metric(Matcher::Suffix("_requests".into()), &REQUEST_COUNT_BUCKETS)
             .ok()?;
         builder
             .install_recorder()

@@ -17,7 +17,7 @@ use tokio_rustls::client::TlsStream;
 use crate::settings::TlsFiles;
 
 /// The fingerprint of the certificate in these files.
-pub(crate) fn fingerprint(files: &TlsFiles) -> anyhow::Result<String> {
+pub(crate) fn read_certificate_fingerprint(files: &TlsFiles) -> anyhow::Result<String> {
     let path = &files.certificates;
     let certificate =
         CertificateDer::from_pem_file(path).with_context(|| path.display().to_string())?;

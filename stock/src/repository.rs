@@ -33,7 +33,7 @@ pub use crate::engine::error;
 pub use crate::engine::error::RepositoryError;
 
 /// How many jobs of `run_together` run at the same time, if each needs its own transaction.
-const MAX_CONCURRENT_JOBS: usize = 16;
+const MAX_CONCURRENT_UNBATCHED_JOBS: usize = 16;
 
 /// Creates, reads and changes stock records. Each method fails with a [`RepositoryError`].
 pub trait StockRepository: fmt::Debug + Send + Sync {
@@ -75,7 +75,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     #[doc(hidden)]
     fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
         let results = stream::iter(jobs).map(|job| self.run(job));
-        Box::pin(results.buffered(MAX_CONCURRENT_JOBS).collect())
+        Box::pin(results.buffered(MAX_CONCURRENT_UNBATCHED_JOBS).collect())
     }
 
     /// Makes one change under a new id. Returns the record after it.
@@ -138,7 +138,10 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
 pub(crate) async fn into_public_result(
     result: impl Future<Output = JobResult>,
 ) -> Result<Answer, RepositoryError> {
-    Ok(result.await.map_err(JobError::into_error)?.answer)
+    Ok(result
+        .await
+        .map_err(JobError::into_repository_error)?
+        .answer)
 }
 
 /// Where a read has found its record: in one of the two caches, or in the database.

@@ -86,7 +86,7 @@ impl BoundListener {
 
     /// Like [`take`](Self::take), but takes the full service settings. Needs a Tokio runtime.
     pub(crate) fn bind(mut settings: ServiceSettings) -> anyhow::Result<Self> {
-        settings.check_exposure()?;
+        settings.check_token_requirements()?;
         let tokens = settings.accepted_tokens()?;
         let tls = settings
             .base
@@ -104,7 +104,7 @@ impl BoundListener {
         let scheme = if tls.is_some() { "https" } else { "http" };
         settings.base.clients = listener::fit_clients_to_file_limit(&settings.base);
         Ok(Self {
-            advertised: build_advertisement(&settings, address)?,
+            advertised: listener_info_if_forwarding(&settings, address)?,
             listener: Listener::new(socket, tls, &settings.base),
             address,
             url: format!("{scheme}://{address}"),
@@ -115,14 +115,16 @@ impl BoundListener {
 
     /// Serves probes until the future is dropped. Other requests wait for [`open`](Self::open).
     pub(crate) async fn serve_probes(&mut self) -> Infallible {
-        self.listener.accept().await
+        self.listener.accept_forever().await
     }
 
     /// Rejects the waiting requests and closes the listener, after the instance has failed to
     /// start.
-    pub(crate) async fn abandon(self) {
-        self.listener.routes.reject_waiting();
-        self.listener.close(MIN_GRACE_PERIOD).await;
+    pub(crate) async fn reject_waiting_and_close(self) {
+        self.listener.routes.reject_waiting_requests();
+        self.listener
+            .close_gracefully(MIN_SHUTDOWN_GRACE_PERIOD)
+            .await;
     }
 
     /// Starts to serve requests.
@@ -144,15 +146,15 @@ impl BoundListener {
             closing,
         ));
         tokio::spawn(app.closing.clone().run_until_cancelled_owned(async move {
-            tokio::join!(metrics::run_upkeep(), store.report_health())
+            tokio::join!(metrics::run_upkeep(), store.monitor_health())
         }));
         let router = router(app.clone(), mode, self.tokens);
-        self.listener.routes.open(router);
+        self.listener.routes.finish_startup_with(router);
         Service {
             url: self.url,
             address: self.address,
             app,
-            serving: tokio::spawn(self.listener.run(grace)),
+            serving: tokio::spawn(self.listener.accept_until_closing(grace)),
         }
     }
 }
@@ -189,7 +191,7 @@ impl Service {
     }
 
     /// Subscribes to the commands with which the demo's visitors kill and restart instances.
-    pub(crate) fn instance_commands(&self) -> broadcast::Receiver<InstanceCommand> {
+    pub(crate) fn subscribe_to_demo_commands(&self) -> broadcast::Receiver<InstanceCommand> {
         self.app.room.instance_commands.subscribe()
     }
 
@@ -240,7 +242,7 @@ impl Service {
         // disconnected.
         let left = until
             .saturating_duration_since(Instant::now())
-            .max(MIN_GRACE_PERIOD);
+            .max(MIN_SHUTDOWN_GRACE_PERIOD);
         self.app.tasks.close();
         let finished = tokio::time::timeout(left, self.app.tasks.wait())
             .await
@@ -258,7 +260,7 @@ impl Service {
 
 /// Builds the details that other instances need in order to reach this one. Returns `None` if
 /// forwarding is off.
-fn build_advertisement(
+fn listener_info_if_forwarding(
     settings: &ServiceSettings,
     bound: SocketAddr,
 ) -> anyhow::Result<Option<ListenerInfo>> {
@@ -271,7 +273,10 @@ fn build_advertisement(
     Ok(Some(ListenerInfo {
         address,
         bound,
-        certificate: files.as_ref().map(pinned_tls::fingerprint).transpose()?,
+        certificate: files
+            .as_ref()
+            .map(pinned_tls::read_certificate_fingerprint)
+            .transpose()?,
     }))
 }
 
@@ -280,10 +285,10 @@ fn router(app: App, mode: Mode, tokens: Vec<Token>) -> Router {
     let routes = api::router(mode, !tokens.is_empty()).merge(internal::router());
     let state = Arc::new(MiddlewareState::new(app.clone(), tokens));
     routes
-        .layer(from_fn_with_state(state, layers::serve))
+        .layer(from_fn_with_state(state, layers::serve_after_startup))
         .with_state(app)
 }
 
 /// The minimum time that running changes get to finish at shutdown, even if the connections have
 /// used up the whole timeout. Also how long to spend sending rejections after a failed start.
-const MIN_GRACE_PERIOD: Duration = Duration::from_secs(1);
+const MIN_SHUTDOWN_GRACE_PERIOD: Duration = Duration::from_secs(1);

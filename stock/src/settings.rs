@@ -35,8 +35,8 @@ pub use redlock::RestartGuard;
 use redlock::node::{mask_urls, split_urls};
 
 use self::values::{
-    number_parser, parse_address, parse_age, parse_choice, parse_host, parse_origin,
-    parse_restart_guard, parse_stock_key, parse_switch, seconds_parser,
+    number_parser, parse_address, parse_age_of_at_least_an_hour, parse_choice, parse_host,
+    parse_origin, parse_restart_guard, parse_stock_key, parse_switch, seconds_parser,
 };
 use crate::domain::operation::StockKey;
 use crate::redis_address::{RedisAddress, is_bare_host};
@@ -118,7 +118,7 @@ pub struct Settings {
     pub cache_warm: Vec<StockKey>,
     /// Age at which log entries and closed holds are deleted, such as 90d (at least 1h) [default:
     /// never]. If a client retries a request after that time, it is applied again
-    #[arg(long, env = "STOCK_RETENTION", value_parser = parse_age)]
+    #[arg(long, env = "STOCK_RETENTION", value_parser = parse_age_of_at_least_an_hour)]
     pub retention: Option<Duration>,
     /// Address and port to listen on. Port 0 picks a free port. Non-loopback addresses require a
     /// token

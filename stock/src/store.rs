@@ -75,7 +75,7 @@ pub use self::error::StoreError;
 pub use self::lock_nodes::LockNodes;
 pub use self::page::{Filter, MAX_PAGE, Page, PageSize};
 pub(crate) use self::records::writes::NewRecordRow;
-pub(crate) use self::records::{LockWait, PrefixSearch, RecordSearch};
+pub(crate) use self::records::{RecordSearch, RowLockWait, SkuPrefixSearch};
 pub(crate) use self::skus::SkuBinding;
 pub use self::transaction::Transaction;
 
@@ -208,8 +208,8 @@ pub enum Creation {
     Existing(StockRecord),
 }
 
-/// A lock that only one instance can hold at a time: see [`Store::expiry_lock`]. It is released
-/// when its connection closes, including on drop.
+/// A lock that only one instance can hold at a time: see [`Store::try_hold_expiry_lock`]. It is
+/// released when its connection closes, including on drop.
 #[derive(Debug)]
 pub struct DatabaseLock(Option<MySqlConnection>);
 
@@ -232,9 +232,9 @@ impl Store {
 
     /// Identifies the database, regardless of the address used to reach it. Returns `None` while
     /// two hosts take writes, because neither is in use then.
-    pub(crate) fn identity(&self) -> Option<String> {
+    pub(crate) fn database_identity(&self) -> Option<String> {
         match &self.reads {
-            Pool::MySql(server) => server.identity(),
+            Pool::MySql(server) => server.database_identity(),
             Pool::Sqlite(..) => Some(self.url.to_string()),
         }
     }
@@ -248,27 +248,27 @@ impl Store {
     /// back.
     pub async fn begin(&self) -> Result<Transaction, StoreError> {
         Ok(Transaction {
-            session: self.transactions.session().await?.begin().await?,
+            session: self.transactions.acquire_session().await?.begin().await?,
         })
     }
 
     /// Whether two transactions can be open at once.
     pub(crate) fn has_several_write_connections(&self) -> bool {
-        self.write_connections() > 1
+        self.max_write_connections() > 1
     }
 
     /// How many transactions can be open at once.
-    pub(crate) fn write_connections(&self) -> usize {
-        self.transactions.size()
+    pub(crate) fn max_write_connections(&self) -> usize {
+        self.transactions.connection_limit()
     }
 
     /// Runs a query on the read pool, and converts each row of the result with `read`.
-    async fn find<T>(
+    async fn query_rows<T>(
         &self,
         statement: Statement<'_>,
         read: fn(&Row) -> Result<T, StoreError>,
     ) -> Result<Vec<T>, StoreError> {
-        let mut session = self.reads.session().await?;
+        let mut session = self.reads.acquire_session().await?;
         let found = session.fetch_all(statement).await?;
         session.return_to_pool();
         found.iter().map(read).collect()
@@ -276,7 +276,7 @@ impl Store {
 
     /// Runs a query whose last parameter is its row limit, and returns a page. The limit is one
     /// more than the page size, to find out whether another page follows.
-    async fn find_page<T>(
+    async fn query_page<T>(
         &self,
         statement: Statement<'_>,
         size: PageSize,
@@ -284,14 +284,14 @@ impl Store {
         cursor: fn(&T) -> u64,
     ) -> Result<Page<T>, StoreError> {
         let found = self
-            .find(statement.bind(u64::from(size.get()) + 1), read)
+            .query_rows(statement.bind(u64::from(size.get()) + 1), read)
             .await?;
         Ok(Page::new(found, size, cursor))
     }
 
     /// Executes a single statement in a transaction. Returns the number of rows it matched.
-    async fn execute(&self, statement: Statement<'_>) -> Result<u64, StoreError> {
-        let mut session = self.transactions.session().await?.begin().await?;
+    async fn execute_in_transaction(&self, statement: Statement<'_>) -> Result<u64, StoreError> {
+        let mut session = self.transactions.acquire_session().await?.begin().await?;
         let found = session.execute(statement).await?;
         session.commit().await?;
         Ok(found)
@@ -300,7 +300,7 @@ impl Store {
     /// Executes and commits a statement in one round trip. It takes a connection of the read pool,
     /// so it works even if all write connections are waiting for locked rows.
     async fn execute_in_one_round_trip(&self, statement: Statement<'_>) -> Result<(), StoreError> {
-        let mut session = self.reads.session().await?;
+        let mut session = self.reads.acquire_session().await?;
         session.execute(statement).await?;
         session.return_to_pool();
         Ok(())
@@ -308,9 +308,9 @@ impl Store {
 
     /// The current time on the database's clock. All stored timestamps come from that clock, so
     /// ages must be measured against it too. SQLite uses the clock of this machine.
-    pub(crate) async fn now(&self) -> Result<SystemTime, StoreError> {
-        let mut session = self.reads.session().await?;
-        let now = session.now().await?;
+    pub(crate) async fn database_time(&self) -> Result<SystemTime, StoreError> {
+        let mut session = self.reads.acquire_session().await?;
+        let now = session.database_time().await?;
         session.return_to_pool();
         Ok(now)
     }
@@ -320,7 +320,7 @@ impl Store {
     /// instances are on one machine.
     pub async fn expiry_lock(&self) -> Result<Option<DatabaseLock>, StoreError> {
         match &self.transactions {
-            Pool::MySql(server) => mysql::expiry_lock(&server.pool()?).await,
+            Pool::MySql(server) => mysql::try_hold_expiry_lock(&server.current_host_pool()?).await,
             Pool::Sqlite(..) => Ok(Some(DatabaseLock(None))),
         }
     }
@@ -329,7 +329,7 @@ impl Store {
     /// and the value that is durable.
     pub async fn durability_warnings(&self) -> Result<Vec<String>, StoreError> {
         match &self.reads {
-            Pool::MySql(server) => mysql::durability_warnings(&server.pool()?).await,
+            Pool::MySql(server) => mysql::durability_warnings(&server.current_host_pool()?).await,
             Pool::Sqlite(..) => Ok(Vec::new()),
         }
     }

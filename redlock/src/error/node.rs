@@ -123,7 +123,7 @@ impl NodeFailure {
 
     /// Formats the cause and the detail for a message.
     pub(crate) fn reason(&self) -> String {
-        let cause = describe_cause(&self.cause, self.kind);
+        let cause = describe_cause_or_failover(&self.cause, self.kind);
         match self.detail.as_str() {
             "" => cause,
             detail => format!("{cause} ({detail})"),
@@ -139,7 +139,7 @@ impl fmt::Display for NodeFailure {
 
 /// Describes `cause`, with a special case for failovers, which its `Display` text would report as a
 /// recent start.
-fn describe_cause(cause: &Cause, kind: FailureKind) -> String {
+fn describe_cause_or_failover(cause: &Cause, kind: FailureKind) -> String {
     match (cause, kind) {
         (Cause::Quarantined { remaining }, FailureKind::RecentFailover) => {
             format!(
@@ -270,7 +270,7 @@ impl NodeError {
 
 impl fmt::Display for NodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let cause = describe_cause(&self.cause, self.kind);
+        let cause = describe_cause_or_failover(&self.cause, self.kind);
         match self.detail.as_str() {
             "" => f.write_str(&cause),
             detail => write!(f, "{cause}: {detail}"),

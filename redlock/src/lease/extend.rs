@@ -37,10 +37,10 @@ impl Lease {
         let start = nodes.clock.now();
         let round = self.send_extension(ttl)?;
         let snapshot = nodes
-            .wait(&round, WaitUntil::DecidedWithCause, limit, extra)
+            .wait_and_snapshot(&round, WaitUntil::DecidedWithCause, limit, extra)
             .await;
         if planted("heal-before-quorum") {
-            self.heal(&round).await;
+            self.restore_on_missing_nodes(&round).await;
         }
         if let Some(reason) = self.loss_reason() {
             return Err(ExtendError::Lost(reason));
@@ -66,7 +66,7 @@ impl Lease {
             }
             _ if snapshot.tally.too_many_rejected() => {
                 count("lost");
-                Err(ExtendError::Lost(self.lose_claim()))
+                Err(ExtendError::Lost(self.end_all_leases_of_claim()))
             }
             _ => {
                 count("failed");
@@ -90,7 +90,7 @@ impl Lease {
         let nodes = &self.inner.nodes;
         self.renew_no_later_than(nodes.clock.now().after(CONFIRMATION_TTL));
         let snapshot = nodes
-            .wait(
+            .wait_and_snapshot(
                 &round,
                 WaitUntil::DecidedWithCause,
                 CONFIRMATION_TTL,
@@ -98,7 +98,7 @@ impl Lease {
             )
             .await;
         if snapshot.tally.too_many_rejected() {
-            self.lose_claim();
+            self.end_all_leases_of_claim();
         }
     }
 
@@ -115,7 +115,7 @@ impl Lease {
         // `sending` mutex is unlocked, because `loss_reason` may write to the log, which can block.
         let round = round
             .ok_or_else(|| ExtendError::Lost(self.loss_reason().unwrap_or(LossReason::Deadline)))?;
-        self.record_round(&round, |_| true);
+        self.record_round_for_missing_nodes(&round, |_| true);
         Ok(round)
     }
 
@@ -141,29 +141,29 @@ impl Lease {
 
     /// Ends every lease under this claim, because a quorum no longer holds it. Returns the reason
     /// why this lease ended.
-    fn lose_claim(&self) -> LossReason {
+    fn end_all_leases_of_claim(&self) -> LossReason {
         for other in self.other_readers() {
             other.end(other.inner.state.lock(), LossReason::Quorum);
         }
         self.end(self.inner.state.lock(), LossReason::Quorum)
     }
 
-    /// Runs [`heal`](Self::heal) in the background, so that the caller does not have to wait for
-    /// the slowest node.
+    /// Runs [`restore_on_missing_nodes`](Self::restore_on_missing_nodes) in the background, so that
+    /// the caller does not have to wait for the slowest node.
     pub(super) fn heal_in_background(&self, extended: Arc<Round>) {
         let lease = self.clone();
-        let healing = async move { lease.heal(&extended).await };
+        let healing = async move { lease.restore_on_missing_nodes(&extended).await };
         background::spawn(self.inner.nodes.clock, healing);
     }
 
     /// Restores the lease on the nodes that lack it, once every node has responded to the extension
     /// or the node timeout has passed. The healed nodes count towards the next extension's quorum.
-    pub(super) async fn heal(&self, extended: &Round) {
+    pub(super) async fn restore_on_missing_nodes(&self, extended: &Round) {
         let nodes = &self.inner.nodes;
         let ttl = self.inner.state.lock().ttl;
         let limit = nodes.limits.round_timeout(ttl);
         let snapshot = nodes
-            .wait(extended, WaitUntil::Complete, limit, Duration::ZERO)
+            .wait_and_snapshot(extended, WaitUntil::Complete, limit, Duration::ZERO)
             .await;
         let is_lost = |node: usize| matches!(snapshot.responses[node], Some(Ok(Reply::NotHeld)));
         if !(0..nodes.len()).any(is_lost) {
@@ -186,15 +186,15 @@ impl Lease {
             }
             nodes.start_round_if(move |node| lost[node] && is_safe(node), &request)
         };
-        self.record_round(&round, is_lost);
+        self.record_round_for_missing_nodes(&round, is_lost);
         let healed = nodes
-            .wait(&round, WaitUntil::Complete, limit, Duration::ZERO)
+            .wait_and_snapshot(&round, WaitUntil::Complete, limit, Duration::ZERO)
             .await;
         let mut replies = healed.responses.iter().flatten().flatten();
         if replies.any(|reply| *reply == Reply::Done) {
             metrics::increment_counter("redlock_heals_total", None, 1);
             let claim = Arc::clone(claim);
-            background::log(
+            background::log_without_blocking(
                 move || tracing::info!(keys = ?claim.keys(), "restoring a lease on nodes that lost it"),
             );
         }
@@ -229,7 +229,7 @@ impl Lease {
 
     /// If a renewal is due, schedules its retry and returns how long the renewal may take. Returns
     /// `None` if no renewal is due, or if no task has picked up the lease yet.
-    pub(super) fn start_renewal_if_due(&self) -> Option<Duration> {
+    pub(super) fn schedule_retry_if_renewal_due(&self) -> Option<Duration> {
         let now = self.inner.nodes.clock.now();
         let mut state = self.inner.state.lock();
         state.renew_at.filter(|at| *at <= now)?;
@@ -253,7 +253,7 @@ impl Lease {
     }
 
     /// Renews the lease once, taking no longer than `limit`. On success, returns the round to pass
-    /// to [`heal`](Self::heal).
+    /// to [`restore_on_missing_nodes`](Self::restore_on_missing_nodes).
     pub(super) async fn renew(&self, limit: Duration) -> Option<Arc<Round>> {
         let ttl = self.inner.state.lock().ttl;
         match self.run_extension(ttl, limit, self.validity()).await {
@@ -265,7 +265,7 @@ impl Lease {
             }
             Err(error) => {
                 let claim = Arc::clone(self.claim());
-                background::log(
+                background::log_without_blocking(
                     move || tracing::debug!(keys = ?claim.keys(), %error, "renewal failed"),
                 );
                 None

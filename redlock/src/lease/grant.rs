@@ -70,19 +70,20 @@ impl ClaimHolders {
 
     /// Counts one more guard. Returns `false` if the last reader has already left, because that
     /// releases the claim.
-    pub(super) fn join(&self) -> bool {
-        self.readers().is_none_or(Readers::join)
+    pub(super) fn try_add_guard(&self) -> bool {
+        self.readers().is_none_or(Readers::try_add_guard)
     }
 
     /// Records the lease of a guard that has already been counted.
-    pub(super) fn register(&self, lease: &Lease) {
+    pub(super) fn register_lease(&self, lease: &Lease) {
         if let Some(readers) = self.readers() {
-            readers.register(lease);
+            readers.register_lease(lease);
         }
     }
 
     /// Removes the guard of `lease` from the count, and returns whether it was the last one.
-    pub(super) fn leave(&self, lease: &Lease) -> bool {
-        self.readers().is_none_or(|readers| readers.leave(lease))
+    pub(super) fn leave_and_check_if_last(&self, lease: &Lease) -> bool {
+        self.readers()
+            .is_none_or(|readers| readers.leave_and_check_if_last(lease))
     }
 }

@@ -22,7 +22,7 @@ use crate::round::{Round, RoundSnapshot};
 /// arrived and short leases have ended.
 const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Renewals are only brought forward while the claim is younger than this.
-const EARLY_RENEWAL_PERIOD: Duration = Duration::from_secs(5);
+const MAX_CLAIM_AGE_FOR_EARLY_RENEWAL: Duration = Duration::from_secs(5);
 
 /// The nodes that may not hold a claim. All leases of the claim share this list, so that one early
 /// renewal serves all readers.
@@ -82,7 +82,7 @@ impl MissingNodes {
         state.due = now.after(MIN_CHECK_INTERVAL.max(age / 2));
         state
             .nodes
-            .retain(|missing| !missing.needs_no_heal() && age < EARLY_RENEWAL_PERIOD);
+            .retain(|missing| !missing.needs_no_heal() && age < MAX_CLAIM_AGE_FOR_EARLY_RENEWAL);
         // Free the unused capacity, because a process may hold very many leases.
         state.nodes.shrink_to_fit();
         state.nodes.clone()
@@ -109,7 +109,11 @@ impl MissingNode {
 impl Lease {
     /// Records `round` as the latest one that asked for the claim on the nodes that match
     /// `is_asked`.
-    pub(super) fn record_round(&self, round: &Arc<Round>, is_asked: impl Fn(usize) -> bool) {
+    pub(super) fn record_round_for_missing_nodes(
+        &self,
+        round: &Arc<Round>,
+        is_asked: impl Fn(usize) -> bool,
+    ) {
         let Some(missing_nodes) = &self.inner.grant.missing_nodes else {
             return;
         };

@@ -17,8 +17,8 @@ use crate::round::Round;
 
 /// The guards of the readers that share one claim.
 pub(crate) struct Readers {
-    // NOTE: never lock this mutex while holding the state of a lease. `validity` locks them in the
-    // opposite order.
+    // NOTE: never lock this mutex while holding the state of a lease. `newest_lease_validity`
+    // locks them in the opposite order.
     state: Mutex<State>,
 }
 
@@ -53,7 +53,7 @@ impl Readers {
         self.state.lock().range
     }
 
-    pub(super) fn join(&self) -> bool {
+    pub(super) fn try_add_guard(&self) -> bool {
         let mut state = self.state.lock();
         if state.guards == 0 {
             return false;
@@ -62,12 +62,12 @@ impl Readers {
         true
     }
 
-    pub(super) fn register(&self, lease: &Lease) {
+    pub(super) fn register_lease(&self, lease: &Lease) {
         let inner = Arc::downgrade(&lease.inner);
         self.state.lock().leases.insert(lease.inner.id, inner);
     }
 
-    pub(super) fn leave(&self, lease: &Lease) -> bool {
+    pub(super) fn leave_and_check_if_last(&self, lease: &Lease) -> bool {
         let mut state = self.state.lock();
         state.leases.remove(&lease.inner.id);
         state.guards -= 1;
@@ -75,12 +75,12 @@ impl Readers {
     }
 
     /// Returns the remaining validity of the newest lease that is still valid.
-    fn validity(&self, now: Moment) -> Option<Duration> {
+    fn newest_lease_validity(&self, now: Moment) -> Option<Duration> {
         self.state
             .lock()
             .leases()
             .rev()
-            .find_map(|lease| lease.remaining(now))
+            .find_map(|lease| lease.remaining_validity(now))
     }
 }
 
@@ -121,7 +121,7 @@ impl Lease {
             return None;
         }
         let now = nodes.clock.now();
-        let left = grant.holders.readers()?.validity(now)?;
+        let left = grant.holders.readers()?.newest_lease_validity(now)?;
         let max_validity = nodes.limits.validity(options.ttl, Duration::ZERO)?;
         let mut late = grant.clone();
         late.start = now;
@@ -145,7 +145,7 @@ impl Lease {
 
     /// Records that no writer is waiting, which lets more readers join for a short time without
     /// asking the nodes.
-    pub(crate) fn admit_readers(&self) {
+    pub(crate) fn record_no_waiting_writer(&self) {
         let Inner { grant, nodes, .. } = &*self.inner;
         if let Some(readers) = grant.holders.readers() {
             let range = TokenRange::new(grant.range.top, nodes.clock.now(), grant.was_contended);
@@ -172,10 +172,10 @@ impl Lease {
     /// Asks the nodes whether they still list the claim. A reader that leaves before the others
     /// needs this because it sends no release. Returns `None` if this is the last reader, or if the
     /// nodes have just admitted one.
-    pub(crate) fn verify_before_leaving(&self) -> Option<Arc<Round>> {
+    pub(crate) fn verify_claim_before_leaving(&self) -> Option<Arc<Round>> {
         let Inner { grant, nodes, .. } = &*self.inner;
         let state = grant.holders.readers()?.state.lock();
-        if state.guards == 1 || state.range.is_open(nodes.clock.now()) {
+        if state.guards == 1 || state.range.is_handover_window_open(nodes.clock.now()) {
             return None;
         }
         drop(state);
@@ -209,7 +209,7 @@ mod tests {
         let guard = redlock.lock_shared("catalog").await.unwrap();
         let lease = Lease::clone(&guard);
         drop(guard);
-        assert!(lease.successor(options).is_none());
+        assert!(lease.lease_for_next_task(options).is_none());
     }
 
     #[tokio::test(start_paused = true)]
@@ -230,7 +230,7 @@ mod tests {
         let alike = reader().await.unwrap();
         let shorter = reader().ttl(9 * SECOND).await.unwrap();
         let unrenewed = reader().renew(false).await.unwrap();
-        let untaken = first.successor(options).unwrap();
+        let untaken = first.lease_for_next_task(options).unwrap();
         let expired = reader().await.unwrap();
         tokio::time::sleep(SECOND).await;
         let now = first.inner.nodes.clock.now();
@@ -241,6 +241,6 @@ mod tests {
         for other in [&*shorter, &*unrenewed, &untaken] {
             assert!(other.validity() < first.validity(), "{other:?}");
         }
-        assert_eq!(expired.remaining(now), None);
+        assert_eq!(expired.remaining_validity(now), None);
     }
 }

@@ -62,7 +62,9 @@ impl Renewals {
         let mut schedule = self.schedule.lock();
         // Compute the due time while the schedule is locked. Otherwise a lease that ends now could
         // be added again after `unschedule` has removed it.
-        let Some(at) = lease.next_due() else { return };
+        let Some(at) = lease.next_renewal_check_at() else {
+            return;
+        };
         let id = lease.inner.id;
         if let Some(old) = lease.inner.state.lock().scheduled_at.replace(at) {
             schedule.due.remove(&(old, id));
@@ -91,7 +93,7 @@ impl Renewals {
             .due
             .values()
             .take(most)
-            .filter(|lease| lease.remaining(now).is_some())
+            .filter(|lease| lease.remaining_validity(now).is_some())
             .cloned()
             .collect()
     }
@@ -133,7 +135,7 @@ impl Renewals {
 
 impl Lease {
     /// Returns when the task should check this lease next; `None` once it is over.
-    fn next_due(&self) -> Option<Moment> {
+    fn next_renewal_check_at(&self) -> Option<Moment> {
         let state = self.inner.state.lock();
         let missing_nodes = self.inner.grant.missing_nodes.as_ref();
         let check_at = state
@@ -163,7 +165,7 @@ async fn run_renewal_task(renewals: Arc<Renewals>) {
                 continue;
             }
             lease.renew_early_for_missing_nodes();
-            let limit = lease.start_renewal_if_due();
+            let limit = lease.schedule_retry_if_renewal_due();
             renewals.schedule(&lease);
             if let Some(limit) = limit
                 && in_flight.try_start(&lease, renewals.clock.now())
@@ -178,7 +180,7 @@ async fn run_renewal_task(renewals: Arc<Renewals>) {
                 in_flight.finish(&lease);
                 renewals.schedule(&lease);
                 if let Some(round) = extended {
-                    heals.push(async move { lease.heal(&round).await });
+                    heals.push(async move { lease.restore_on_missing_nodes(&round).await });
                 }
             }
             Some(()) = heals.next() => {}

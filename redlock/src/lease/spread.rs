@@ -16,10 +16,10 @@ use crate::protocol::limits::CONNECT_GRACE_PERIOD;
 use crate::round::WaitUntil;
 
 /// How often to check whether another client has left a node.
-const RIVAL_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const OTHER_CLIENT_KEY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// A heal is retried because it can lose a race with another client's attempt. The retries are
 /// limited because a full node rejects every heal.
-const MAX_HEALS: usize = 3;
+const MAX_HEAL_ATTEMPTS: usize = 3;
 
 /// What to do about the key on one node. The variants are ordered from least to most urgent.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +34,7 @@ enum KeyAction {
 
 impl Lease {
     /// Whether the keys must stay for longer than the restart guard protects them.
-    pub(crate) fn outlasts_restart_guard(&self) -> bool {
+    pub(crate) fn must_outlast_restart_guard(&self) -> bool {
         self.remaining_min_hold() > self.inner.nodes.limits.max_ttl
     }
 
@@ -57,15 +57,15 @@ impl Lease {
         let ttl = self.inner.state.lock().ttl;
         let limit = self.inner.nodes.limits.round_timeout(ttl);
         let mut heals = 0;
-        while heals < MAX_HEALS && self.outlasts_restart_guard() {
+        while heals < MAX_HEAL_ATTEMPTS && self.must_outlast_restart_guard() {
             match self.most_urgent_action(limit).await {
                 KeyAction::Nothing => return,
-                KeyAction::Wait => sleep(RIVAL_POLL_INTERVAL).await,
+                KeyAction::Wait => sleep(OTHER_CLIENT_KEY_POLL_INTERVAL).await,
                 KeyAction::Heal => {
                     // Renew first, because restoring the key on a node is safe only after a quorum
                     // has confirmed the lease.
                     if let Some(renewed) = self.renew(limit).await {
-                        self.heal(&renewed).await;
+                        self.restore_on_missing_nodes(&renewed).await;
                     }
                     heals += 1;
                 }
@@ -81,7 +81,7 @@ impl Lease {
         let inspect = Request::Inspect { keys };
         let round = nodes.start_round(|_| Some(inspect.clone()));
         let snapshot = nodes
-            .wait(&round, WaitUntil::Complete, limit, CONNECT_GRACE_PERIOD)
+            .wait_and_snapshot(&round, WaitUntil::Complete, limit, CONNECT_GRACE_PERIOD)
             .await;
         let replies = snapshot.responses.iter().flatten().flatten();
         let keys = replies.flat_map(|reply| match reply {

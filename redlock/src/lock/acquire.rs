@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tracing::field::debug;
 use tracing::{Instrument as _, Span};
 
-use super::attempt::{Acquisition, AttemptPlan};
+use super::attempt::{AttemptContext, AttemptPlan};
 use super::errors::outcome_label;
 use super::guard::Guard;
 use super::settings::{RequestSettings, RetryPolicy};
@@ -32,7 +32,7 @@ pub(super) async fn acquire(
         .ok()
         .map(|settings| debug(settings.options.ttl));
     let span = tracing::debug_span!("lock", resource = &*label, ttl);
-    let recorder = RequestRecorder::new(span.clone());
+    let recorder = OutcomeRecorder::new(span.clone());
     let start = shared.nodes.clock.now();
     let acquiring = async {
         let settings = settings.as_ref().map_err(LockError::clone)?;
@@ -63,8 +63,8 @@ async fn acquire_all(
     settings: &RequestSettings,
     start: Moment,
 ) -> Result<Guard, LockError> {
-    let keys = resource.keys(&shared.prefix)?;
-    let choice = Acquisition::new(shared, label, &keys, settings);
+    let keys = resource.validated_lock_keys(&shared.prefix)?;
+    let choice = AttemptContext::new(shared, label, &keys, settings);
     match settings.retry_policy {
         RetryPolicy::TiesOnly { max_retries } => {
             let plan = AttemptPlan::WITHOUT_WAITING;
@@ -83,12 +83,12 @@ async fn acquire_all(
 
 /// Records a request's outcome when dropped. If `finish` was never called, the request counts as
 /// cancelled.
-struct RequestRecorder {
+struct OutcomeRecorder {
     span: Span,
     label: &'static str,
 }
 
-impl RequestRecorder {
+impl OutcomeRecorder {
     fn new(span: Span) -> Self {
         let label = "cancelled";
         Self { span, label }
@@ -99,7 +99,7 @@ impl RequestRecorder {
     }
 }
 
-impl Drop for RequestRecorder {
+impl Drop for OutcomeRecorder {
     fn drop(&mut self) {
         metrics::increment_counter("redlock_requests_total", Some(("outcome", self.label)), 1);
         tracing::debug!(parent: &self.span, outcome = self.label, "request ended");

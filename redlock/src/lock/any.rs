@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use rand::RngExt as _;
 
-use super::attempt::{Acquisition, AttemptPlan};
+use super::attempt::{AttemptContext, AttemptPlan};
 use super::errors::{is_caused_by_data_key, timeout_error};
 use super::guard::Guard;
 use super::settings::{RequestSettings, RetryPolicy};
@@ -16,7 +16,7 @@ use super::trying::{FailedChoice, error_to_report, retry_ties};
 use super::waiting::wait_for_any_choice;
 use crate::clock::Moment;
 use crate::error::LockError;
-use crate::protocol::resource::{InvalidName, Resource, shorten};
+use crate::protocol::resource::{InvalidName, Resource, truncate_for_message};
 use crate::round::nodes::Nodes;
 use crate::shared::Shared;
 
@@ -38,11 +38,11 @@ pub(super) async fn acquire(
     let first = shared
         .nodes
         .rng
-        .draw(|rng| rng.random_range(0..names.len()));
+        .with_generator(|rng| rng.random_range(0..names.len()));
     names.rotate_left(first);
     let choices: Vec<_> = names
         .iter()
-        .map(|name| Acquisition::new(shared, &name.label, &name.keys, settings))
+        .map(|name| AttemptContext::new(shared, &name.label, &name.keys, settings))
         .collect();
     match settings.retry_policy {
         RetryPolicy::TiesOnly { max_retries } => match try_each_name(&choices).await {
@@ -59,7 +59,7 @@ pub(super) async fn acquire(
 
 /// Tries each name once, until an attempt succeeds. If a failure would affect every name, stops
 /// there and returns only that failure.
-async fn try_each_name<'a>(choices: &[Acquisition<'a>]) -> Result<Guard, Vec<FailedChoice<'a>>> {
+async fn try_each_name<'a>(choices: &[AttemptContext<'a>]) -> Result<Guard, Vec<FailedChoice<'a>>> {
     let mut tried = Vec::new();
     for &choice in choices {
         let failure = match choice
@@ -103,19 +103,22 @@ fn validate_alternatives(names: &[String], prefix: &str) -> Result<Vec<Alternati
     let count = names.len();
     if !(1..=MAX_ANY_NAMES).contains(&count) {
         return Err(InvalidName {
-            name: names.first().map(|name| shorten(name)).unwrap_or_default(),
+            name: names
+                .first()
+                .map(|name| truncate_for_message(name))
+                .unwrap_or_default(),
             reason: format!("{count} names to choose from, expected 1 to {MAX_ANY_NAMES}"),
         });
     }
     let alternative = |(place, name): (usize, &String)| {
-        let keys = Resource::from(name).keys(prefix)?;
+        let keys = Resource::from(name).validated_lock_keys(prefix)?;
         if names[..place].contains(name) {
             return Err(InvalidName {
-                name: shorten(name),
+                name: truncate_for_message(name),
                 reason: "it is given twice, but the names to choose from must differ".to_owned(),
             });
         }
-        let label = shorten(name);
+        let label = truncate_for_message(name);
         Ok(Alternative { label, keys })
     };
     names.iter().enumerate().map(alternative).collect()

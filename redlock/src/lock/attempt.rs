@@ -26,7 +26,7 @@ use crate::shared::Shared;
 
 /// The keys and options that every attempt to lock one resource uses.
 #[derive(Clone, Copy)]
-pub(super) struct Acquisition<'a> {
+pub(super) struct AttemptContext<'a> {
     pub(super) shared: &'a Arc<Shared>,
     pub(super) name: &'a str,
     pub(super) keys: &'a Keys,
@@ -78,7 +78,7 @@ impl AttemptPlan {
     ) -> Self {
         let can_hand_over = options.access == Access::Exclusive && !options.has_own_owner;
         Self {
-            tokens: TokenRange::size(has_followers && can_hand_over),
+            tokens: TokenRange::size_to_reserve(has_followers && can_hand_over),
             time_left,
             max_connect_time: time_left.unwrap_or(CONNECT_GRACE_PERIOD),
             is_contended,
@@ -105,7 +105,7 @@ pub(super) struct AttemptFailure {
 /// An attempt in progress. If it is dropped before it wins, it sends a release to every node that
 /// may have set a key. Each connection sends that release after the acquire.
 struct Attempt<'a> {
-    acquisition: Acquisition<'a>,
+    acquisition: AttemptContext<'a>,
     claim: Arc<Claim>,
     start: Moment,
     round: Arc<Round>,
@@ -140,7 +140,7 @@ impl AttemptFailure {
     }
 }
 
-impl<'a> Acquisition<'a> {
+impl<'a> AttemptContext<'a> {
     pub(super) fn new(
         shared: &'a Arc<Shared>,
         name: &'a str,
@@ -209,14 +209,17 @@ impl<'a> Acquisition<'a> {
             round,
             has_won: false,
         };
-        let lease = attempt.finish(plan).await?;
+        let lease = attempt.await_quorum_and_build_lease(plan).await?;
         Ok(Guard::new(shared, lease))
     }
 }
 
 impl Attempt<'_> {
-    async fn finish(&mut self, plan: AttemptPlan) -> Result<Lease, AttemptFailure> {
-        let Acquisition {
+    async fn await_quorum_and_build_lease(
+        &mut self,
+        plan: AttemptPlan,
+    ) -> Result<Lease, AttemptFailure> {
+        let AttemptContext {
             shared, options, ..
         } = self.acquisition;
         let nodes = &shared.nodes;
@@ -224,14 +227,14 @@ impl Attempt<'_> {
         let limit = nodes.limits.round_timeout(ttl);
         let extra = plan.connect_grace_period(ttl);
         let mut snapshot = nodes
-            .wait(&self.round, WaitUntil::Decided, limit, extra)
+            .wait_and_snapshot(&self.round, WaitUntil::Decided, limit, extra)
             .await;
         let (claim, start) = (&self.claim, self.start);
         let tie = |snapshot: &RoundSnapshot| {
             Tie::detect(claim, nodes.clock.now().since(start), snapshot, nodes)
         };
         let may_be_permanent =
-            snapshot.permanent_failure_count() > 0 || snapshot.has_data_on_minority();
+            snapshot.permanent_failure_count() > 0 || snapshot.has_non_expiring_keys_on_minority();
         // If the caller gets no retry, check for a loss with mixed causes, where neither the
         // rejections nor the node failures alone rule out a quorum. For example, one of three nodes
         // has rejected the attempt and another has failed. The third response then decides whether
@@ -244,7 +247,7 @@ impl Attempt<'_> {
             // Wait for the remaining nodes before choosing the error, because only all responses
             // show whether a retry can succeed.
             snapshot = nodes
-                .wait(&self.round, WaitUntil::Complete, limit, Duration::ZERO)
+                .wait_and_snapshot(&self.round, WaitUntil::Complete, limit, Duration::ZERO)
                 .await;
         }
         metrics::record_time_since("redlock_round_seconds", nodes.clock, self.start);
@@ -272,7 +275,9 @@ impl Attempt<'_> {
             writing.await.map_err(failed)?;
         }
         if options.at_least > ttl {
-            Box::pin(self.prolong_keys(top)).await.map_err(failed)?;
+            Box::pin(self.extend_keys_for_min_hold(top))
+                .await
+                .map_err(failed)?;
         }
         let now = nodes.clock.now();
         let elapsed = now.since(self.start);
@@ -283,8 +288,8 @@ impl Attempt<'_> {
             }));
         };
         self.has_won = true;
-        shared.remember_token(self.claim.keys(), top);
-        let token = top.below(u64::from(plan.tokens - 1));
+        shared.remember_token_if_ahead_of_clock(self.claim.keys(), top);
+        let token = top.saturating_sub(u64::from(plan.tokens - 1));
         tracing::debug!(?validity, %token, "acquired");
         let range = TokenRange::new(top, now, plan.is_contended);
         let grant = Grant {
@@ -327,7 +332,9 @@ impl Attempt<'_> {
         let extra = extra
             .min(CONNECT_GRACE_PERIOD)
             .saturating_sub(nodes.clock.now().since(self.start));
-        let recorded = nodes.wait(&round, WaitUntil::Decided, limit, extra).await;
+        let recorded = nodes
+            .wait_and_snapshot(&round, WaitUntil::Decided, limit, extra)
+            .await;
         match recorded.tally.outcome() {
             VoteOutcome::Won => Ok(()),
             _ => Err(self.unavailable_error(&recorded)),
@@ -337,7 +344,7 @@ impl Attempt<'_> {
     /// Extends the keys on a quorum to cover a `hold_at_least` that is longer than the ttl. The
     /// acquire does not ask for that much time itself, because a client that lost the round and
     /// then died would leave long-lived keys behind.
-    async fn prolong_keys(&self, token: FencingToken) -> Result<(), LockError> {
+    async fn extend_keys_for_min_hold(&self, token: FencingToken) -> Result<(), LockError> {
         let nodes = &self.acquisition.shared.nodes;
         let LockOptions { ttl, at_least, .. } = self.acquisition.options;
         let request = Request::Extend {
@@ -347,7 +354,9 @@ impl Attempt<'_> {
         };
         let round = nodes.start_round(|_| Some(request.clone()));
         let limit = nodes.limits.round_timeout(ttl);
-        let snapshot = nodes.wait(&round, WaitUntil::Decided, limit, ttl).await;
+        let snapshot = nodes
+            .wait_and_snapshot(&round, WaitUntil::Decided, limit, ttl)
+            .await;
         match snapshot.tally.outcome() {
             VoteOutcome::Won => Ok(()),
             _ => Err(self.unavailable_error(&snapshot)),
@@ -364,8 +373,8 @@ impl Drop for Attempt<'_> {
                 // Do not notify waiters, because this attempt never held the lock.
                 notify: false,
                 keep: Duration::ZERO,
-                // Retry the release for as long as the keys can live. `prolong_keys` may have made
-                // them outlast `max_ttl`.
+                // Retry the release for as long as the keys can live. `extend_keys_for_min_hold`
+                // may have made them outlast `max_ttl`.
                 ttl: nodes.limits.max_ttl.max(self.acquisition.options.at_least),
             };
             nodes.undo_acquire(&self.round, &release);

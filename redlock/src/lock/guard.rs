@@ -131,7 +131,7 @@ impl Guard {
     ///
     /// Panics if called from async code on tokio, where it would block other tasks.
     pub fn blocking_release(mut self) -> Result<(), ReleaseError> {
-        match background::runtime() {
+        match background::get_or_start_runtime() {
             Ok(runtime) => runtime.block_on(self.release()),
             // End the lease without waiting, because without the background thread there is no
             // connection to wait for.
@@ -150,12 +150,12 @@ impl Guard {
     }
 
     async fn release_in_runtime(mut self) -> Result<(), ReleaseError> {
-        if self.lease.outlasts_restart_guard() {
+        if self.lease.must_outlast_restart_guard() {
             let limit = self.shared.nodes.slowest_node_timeout();
             // Box this rare case, so that it does not enlarge the future of every release.
             let _ = timeout(limit, Box::pin(self.lease.spread())).await;
         }
-        let verifying = self.lease.verify_before_leaving();
+        let verifying = self.lease.verify_claim_before_leaving();
         let releasing = self
             .end_lease(ReleaseMode::Normal)
             .map_err(ReleaseError::Expired)?;
@@ -165,7 +165,7 @@ impl Guard {
         let nodes = &self.shared.nodes;
         let limit = nodes.limits.node_timeout;
         nodes
-            .wait_adaptively(&round, WaitUntil::DecidedWithCause, limit, Duration::ZERO)
+            .wait_with_extendable_limit(&round, WaitUntil::DecidedWithCause, limit, Duration::ZERO)
             .await;
         // Report a loss if too many nodes no longer had the key. The lease was then gone before its
         // deadline.
@@ -184,13 +184,16 @@ impl Guard {
         let Self { shared, lease, .. } = &*self;
         let now = shared.nodes.clock.now();
         let released = lease.release(now);
-        let was_last_holder = lease.leave_claim();
+        let was_last_holder = lease.leave_claim_and_check_if_last();
         if !was_last_holder {
             return released.map(|()| None);
         }
         let left = lease.remaining_min_hold();
         let can_follow = released.is_ok() && left.is_zero();
-        let Some(release) = shared.queue.hand_over(lease, can_follow, now) else {
+        let Some(release) = shared
+            .queue
+            .hand_over_or_track_release(lease, can_follow, now)
+        else {
             metrics::increment_counter("redlock_handovers_total", None, 1);
             return Ok(None);
         };

@@ -6,7 +6,7 @@ use crate::error::LockError;
 use crate::protocol::fencing::MAX_FENCE_FLOOR;
 use crate::protocol::limits::{Access, Limits, LockOptions, TtlProblem};
 use crate::protocol::resource::format_owner_if_invalid;
-use crate::round::tie::MAX_TIE_RETRIES;
+use crate::round::tie::MAX_TIE_RETRIES_WITHOUT_WAIT;
 
 /// The settings of one lock request.
 #[derive(Clone)]
@@ -31,7 +31,7 @@ impl RetryPolicy {
     pub(crate) const NEVER: Self = Self::TiesOnly { max_retries: 0 };
     /// The policy of `try_lock` and its variants.
     pub(crate) const TRY_LOCK: Self = Self::TiesOnly {
-        max_retries: MAX_TIE_RETRIES,
+        max_retries: MAX_TIE_RETRIES_WITHOUT_WAIT,
     };
 }
 

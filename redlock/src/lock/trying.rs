@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
-use super::attempt::{Acquisition, AttemptFailure, AttemptPlan};
+use super::attempt::{AttemptContext, AttemptFailure, AttemptPlan};
 use super::errors::most_relevant_error;
 use super::guard::Guard;
 use crate::error::LockError;
@@ -17,7 +17,7 @@ const TIE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A resource that the request has tried, and why its last attempt failed.
 pub(super) struct FailedChoice<'a> {
-    pub(super) choice: Acquisition<'a>,
+    pub(super) choice: AttemptContext<'a>,
     pub(super) failure: AttemptFailure,
 }
 
@@ -40,7 +40,7 @@ async fn run_tie_retries(tried: &mut [FailedChoice<'_>], max_retries: u32) -> Op
         let (tie, FailedChoice { choice, failure }) = tried
             .iter_mut()
             .find_map(|failed| Some((failed.failure.retry_hints.tie.take()?, failed)))?;
-        let pause = tie.pause(earlier_ties, &choice.shared.nodes.rng);
+        let pause = tie.pause_before_retry(earlier_ties, &choice.shared.nodes.rng);
         tracing::debug!(?pause, "retrying after a tie");
         sleep(pause).await;
         *failure = match choice

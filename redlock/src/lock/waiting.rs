@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::attempt::{Acquisition, AttemptFailure, AttemptPlan};
+use super::attempt::{AttemptContext, AttemptFailure, AttemptPlan};
 use super::errors::{most_relevant_error, timeout_error};
 use super::guard::Guard;
 use crate::clock::Moment;
@@ -15,7 +15,7 @@ use crate::failpoint::planted;
 use crate::lease::Lease;
 use crate::node::Request;
 use crate::protocol::limits::Access;
-use crate::protocol::resource::{Claim, marks};
+use crate::protocol::resource::{Claim, waiting_writer_keys};
 use crate::queue::{Keys, Tickets, Turn};
 use crate::round::tie::Tie;
 use crate::shared::Shared;
@@ -27,12 +27,12 @@ const WRITER_MARK_TTL: Duration = Duration::from_secs(2);
 /// Acquires one of `choices` within the time limit `wait`, counted from `start`. There must be at
 /// least one choice, and all must have the same options. Errors refer to them as `label`.
 pub(super) async fn wait_for_any_choice(
-    choices: &[Acquisition<'_>],
+    choices: &[AttemptContext<'_>],
     label: &str,
     start: Moment,
     wait: Option<Duration>,
 ) -> Result<Guard, LockError> {
-    let Acquisition {
+    let AttemptContext {
         shared, options, ..
     } = choices[0];
     let mut failed_fast_path = None;
@@ -74,7 +74,7 @@ pub(super) async fn wait_for_any_choice(
 /// A task that waits in the queue of each of its choices.
 struct WaitingTask<'a> {
     shared: &'a Arc<Shared>,
-    choices: &'a [Acquisition<'a>],
+    choices: &'a [AttemptContext<'a>],
     /// The marks that keep new readers out, keyed by the index of the choice.
     marks: BTreeMap<usize, WriterMark<'a>>,
     /// The tie that each choice's last attempt ended in, if any, keyed by the index of the choice.
@@ -87,7 +87,7 @@ impl WaitingTask<'_> {
     /// Makes an attempt whenever it is this task's turn, until one succeeds, the time runs out or
     /// retrying becomes pointless.
     async fn run(&mut self, label: &str, start: Moment) -> Result<Guard, LockError> {
-        while let Some((number, turn)) = self.tickets.next_turn().await {
+        while let Some((number, turn)) = self.tickets.wait_for_turn().await {
             let choice = self.choices[number];
             let plan = match turn {
                 Turn::Ask {
@@ -99,7 +99,7 @@ impl WaitingTask<'_> {
                     is_contended,
                     self.tickets.time_left(),
                 ),
-                Turn::Take(lease) => match take_over_lease(&choice, lease).await {
+                Turn::Take(lease) => match guard_for_handed_over_lease(&choice, lease).await {
                     Some(guard) => return Ok(self.record_win(number, guard)),
                     None => continue,
                 },
@@ -190,7 +190,7 @@ impl<'a> WriterMark<'a> {
     fn new(shared: &'a Arc<Shared>, keys: &Keys) -> Self {
         Self {
             shared,
-            claim: shared.new_claim(&marks(keys), Access::Exclusive, None),
+            claim: shared.new_claim(&waiting_writer_keys(keys), Access::Exclusive, None),
         }
     }
 
@@ -200,7 +200,7 @@ impl<'a> WriterMark<'a> {
         if planted("writers-leave-no-mark") {
             return;
         }
-        for request in Request::refresh_mark(&self.claim, WRITER_MARK_TTL) {
+        for request in Request::refresh_keys_without_lease(&self.claim, WRITER_MARK_TTL) {
             self.shared.nodes.start_round(|_| Some(request.clone()));
         }
     }
@@ -220,7 +220,7 @@ impl Drop for WriterMark<'_> {
 
 /// Wraps a `lease` that was handed over in a guard. Returns `None` if too little of the lease is
 /// left and it cannot be extended.
-async fn take_over_lease(choice: &Acquisition<'_>, lease: Lease) -> Option<Guard> {
+async fn guard_for_handed_over_lease(choice: &AttemptContext<'_>, lease: Lease) -> Option<Guard> {
     let guard = Guard::new(choice.shared, lease);
     let ttl = choice.options.ttl;
     // Extend the lease if half of its ttl or less is left, so that the new holder has time for its
@@ -228,7 +228,7 @@ async fn take_over_lease(choice: &Acquisition<'_>, lease: Lease) -> Option<Guard
     if guard.validity() <= ttl / 2 && guard.extend(ttl).await.is_err() {
         return None;
     }
-    guard.mark_taken();
+    guard.mark_picked_up();
     tracing::debug!(token = %guard.fence(), "handed over");
     Some(guard)
 }

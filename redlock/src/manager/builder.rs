@@ -11,7 +11,8 @@ use crate::node::redis::{RedisNode, split_urls};
 use crate::node::{Node, Peers};
 use crate::protocol::limits::{DEFAULT_TTL, Limits};
 use crate::protocol::resource::{
-    MAX_NAME_BYTES, default_owner, format_owner_if_invalid, reserved_key_error, shorten,
+    MAX_NAME_BYTES, default_owner, format_owner_if_invalid, reserved_key_error,
+    truncate_for_message,
 };
 use crate::protocol::restart::RestartGuard;
 use crate::rng::Rng;
@@ -269,7 +270,7 @@ impl Builder {
         let is_simulated = nodes.iter().any(|node| node.is_simulated());
         let (clock, rng) = match self.seed {
             Some(seed) => (
-                Clock::reproducible().skewed_by(self.clock_error),
+                Clock::tokio_with_fixed_epoch().skewed_by(self.clock_error),
                 Rng::seeded(seed),
             ),
             None if is_simulated => (Clock::tokio(), Rng::System),
@@ -353,7 +354,7 @@ fn check_nodes(nodes: &[Arc<dyn Node>], guard: RestartGuard) -> Result<(), Confi
 fn check_prefix(prefix: &str) -> Result<(), ConfigError> {
     let reject = |reason: String| {
         Err(ConfigError::InvalidKeyPrefix {
-            prefix: shorten(prefix),
+            prefix: truncate_for_message(prefix),
             reason,
         })
     };

@@ -78,7 +78,7 @@ impl Inspection {
             let state = match reply {
                 Ok(Reply::Keys(keys)) => keys
                     .into_iter()
-                    .find_map(held_state)
+                    .find_map(node_state_if_held)
                     .unwrap_or(NodeState::Free),
                 Ok(other) => NodeState::Error(NodeFailure::unexpected(node, &other)),
                 Err(failure) => NodeState::Error(failure),
@@ -178,7 +178,7 @@ impl Redlock {
     /// and every node is listed with that error.
     pub async fn inspect(&self, resource: impl Into<Resource>) -> Inspection {
         let nodes = &self.shared.nodes;
-        let keys = match resource.into().keys(&self.shared.prefix) {
+        let keys = match resource.into().validated_lock_keys(&self.shared.prefix) {
             Ok(keys) => keys,
             Err(invalid) => {
                 let error =
@@ -200,7 +200,7 @@ impl Redlock {
                 keys: Arc::clone(&keys),
             })
         });
-        let snapshot = with_timers(nodes.wait(
+        let snapshot = with_timers(nodes.wait_and_snapshot(
             &round,
             WaitUntil::Complete,
             nodes.limits.node_timeout,
@@ -223,7 +223,7 @@ fn parse_reader_owners(value: &[u8], remaining: Duration) -> Vec<String> {
     lines.chunks_exact(2).filter_map(owner).collect()
 }
 
-fn held_state(key: KeyState) -> Option<NodeState> {
+fn node_state_if_held(key: KeyState) -> Option<NodeState> {
     match key {
         KeyState::Free => None,
         KeyState::Held { value, remaining } => Some(NodeState::Held { value, remaining }),

@@ -12,7 +12,7 @@ use super::lock_state::LockState;
 use crate::background::with_timers;
 use crate::error::{ListError, NodeFailure};
 use crate::protocol::limits::CONNECT_GRACE_PERIOD;
-use crate::protocol::resource::{MAX_NAME_BYTES, shorten};
+use crate::protocol::resource::{MAX_NAME_BYTES, truncate_for_message};
 use crate::round::nodes::Nodes;
 
 /// How many locks to read at a time. The reads are sent in one call, which a node handles in less
@@ -75,7 +75,7 @@ impl Redlock {
     /// This method is cancel safe. It only reads, and dropping the future ends the scans.
     pub async fn list(&self, prefix: &str) -> Result<Listing, ListError> {
         if prefix.len() > MAX_NAME_BYTES {
-            let prefix = shorten(prefix);
+            let prefix = truncate_for_message(prefix);
             return Err(ListError::InvalidPrefix { prefix });
         }
         let nodes = &self.shared.nodes;

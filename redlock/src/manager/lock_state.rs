@@ -58,13 +58,13 @@ impl LockState {
         let round = nodes.start_round(|_| Some(Request::Inspect { keys: keys() }));
         let limit = nodes.limits.node_timeout;
         let snapshot = nodes
-            .wait(&round, WaitUntil::Decided, limit, connecting)
+            .wait_and_snapshot(&round, WaitUntil::Decided, limit, connecting)
             .await;
         let has_timed_out = snapshot.tally.outcome() == VoteOutcome::Pending;
         match Inspection::from_snapshot(snapshot, nodes).state() {
             Self::Unknown { .. } if !has_timed_out => {
                 let snapshot = nodes
-                    .wait(&round, WaitUntil::Complete, limit, connecting)
+                    .wait_and_snapshot(&round, WaitUntil::Complete, limit, connecting)
                     .await;
                 Inspection::from_snapshot(snapshot, nodes).state()
             }

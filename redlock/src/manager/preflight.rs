@@ -11,8 +11,8 @@ use super::votes::Votes;
 use crate::background::with_timers;
 use crate::error::{Cause, FailureKind, NodeFailure, format_duration, join_reasons};
 use crate::node::{
-    LongCountersReason, MIN_DOWN_AFTER, NodeInfo, NodeStatus, Reply, Request, Role,
-    UNVERIFIED_WARNING, WHOLE_CLUSTER_WARNING, WarningKind,
+    CLUSTER_WITHOUT_INFO_WARNING, LongCountersReason, MIN_SAFE_DOWN_AFTER, NodeInfo, NodeStatus,
+    Reply, Request, Role, UNVERIFIED_CERTIFICATE_WARNING, WarningKind,
 };
 use crate::protocol::limits::CONNECT_GRACE_PERIOD;
 use crate::round::WaitUntil;
@@ -70,7 +70,7 @@ impl Preflight {
         self.nodes.iter().flat_map(|node| {
             let notes = [
                 node.long_counters.clone(),
-                node.short_down_after.map(down_after_note),
+                node.short_down_after.map(short_down_after_note),
             ];
             let notes = notes.into_iter().flatten();
             notes.map(|note| format!("note: {}: {note}", node.node))
@@ -165,7 +165,7 @@ impl Redlock {
             .node_timeout
             .saturating_add(CONNECT_GRACE_PERIOD);
         let snapshot = nodes
-            .wait(&round, WaitUntil::Complete, limit, CONNECT_GRACE_PERIOD)
+            .wait_and_snapshot(&round, WaitUntil::Complete, limit, CONNECT_GRACE_PERIOD)
             .await;
         let report = |(node, reply)| match reply {
             Ok(Reply::Info(info)) => Ok(info.map(|info| *info)),
@@ -222,10 +222,10 @@ impl Redlock {
             findings
                 .status
                 .is_unverified
-                .then(|| UNVERIFIED_WARNING.to_owned()),
+                .then(|| UNVERIFIED_CERTIFICATE_WARNING.to_owned()),
         );
         if findings.status.hides_restarts {
-            problems.push(WHOLE_CLUSTER_WARNING.to_owned());
+            problems.push(CLUSTER_WITHOUT_INFO_WARNING.to_owned());
         } else {
             problems.extend(NodeInfo::problems(info, self.max_ttl));
         }
@@ -252,7 +252,7 @@ impl Redlock {
         let mut found = Vec::new();
         for (node, status) in nodes.names().zip(nodes.statuses()) {
             let warnings = status.warnings().iter();
-            let urgent = warnings.filter(|warning| warning.threatens_exclusion());
+            let urgent = warnings.filter(|warning| warning.may_allow_second_holder());
             found.extend(urgent.map(|warning| format!("{node}: {}", warning.text)));
         }
         found
@@ -265,7 +265,7 @@ impl Redlock {
         let max_ttl = Some(nodes.limits.max_ttl);
         let round = nodes.start_round(|_| Some(Request::Info { max_ttl }));
         let snapshot = nodes
-            .wait(&round, WaitUntil::Complete, limit, Duration::ZERO)
+            .wait_and_snapshot(&round, WaitUntil::Complete, limit, Duration::ZERO)
             .await;
         let warning = |(node, reply)| match reply {
             Ok(Reply::Info(Some(info))) => Some(format!("{node}: {}", info.eviction_problem()?)),
@@ -308,7 +308,7 @@ impl NodeFindings {
             barred: ineligible.clone(),
             ineligible,
             restricts_names,
-            long_counters: long_counters.map(long_counters_note),
+            long_counters: long_counters.map(long_lived_counters_note),
             short_down_after: self.status.short_down_after,
             problems,
         }
@@ -324,19 +324,19 @@ fn even_node_count_warning(nodes: usize) -> Option<String> {
     ))
 }
 
-fn long_counters_note(reason: LongCountersReason) -> String {
+fn long_lived_counters_note(reason: LongCountersReason) -> String {
     format!(
         "the node keeps long counters, because {reason}. Each name takes up memory for 24 hours, \
          so if you lock many names, set a shorter remember_tokens"
     )
 }
 
-fn down_after_note(down_after: Duration) -> String {
+fn short_down_after_note(down_after: Duration) -> String {
     format!(
         "down-after-milliseconds is {}, so a lock can get two holders if a machine is cut off \
          together with its clients; set it to {} or more",
         down_after.as_millis(),
-        MIN_DOWN_AFTER.as_millis()
+        MIN_SAFE_DOWN_AFTER.as_millis()
     )
 }
 

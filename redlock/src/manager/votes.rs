@@ -113,7 +113,7 @@ impl Redlock {
         let mut votes = self.votes();
         // Do not retry after a tie, because the retries could outlast `limit`. The responses to a
         // tied attempt show the votes just as well.
-        let request = self.request(RequestedNames::All(name.into()), RetryPolicy::NEVER);
+        let request = self.new_lock_request(RequestedNames::All(name.into()), RetryPolicy::NEVER);
         let (inspection, lock) =
             tokio::join!(timeout(limit, self.inspect(name)), timeout(limit, request));
         let error = lock.ok()?.err();

@@ -22,7 +22,7 @@ use crate::shared::Shared;
 
 /// The pause between two polls. With a node timeout of half a second, a change is noticed within a
 /// second.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const LOCK_STATE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A stream of a lock's states, returned by [`Redlock::watch`]. It never ends, and only queries the
 /// nodes while you poll it.
@@ -53,7 +53,7 @@ impl Redlock {
     /// ```
     pub fn watch(&self, resource: impl Into<Resource>) -> Watch {
         let shared = Arc::clone(&self.shared);
-        let states = match resource.into().keys(&shared.prefix) {
+        let states = match resource.into().validated_lock_keys(&shared.prefix) {
             Ok(keys) => state_changes(shared, keys).boxed(),
             Err(invalid) => {
                 let detail = LockError::from(invalid).to_string();
@@ -94,7 +94,7 @@ fn state_changes(shared: Arc<Shared>, keys: Arc<[String]>) -> impl Stream<Item =
 
 async fn next_change(shared: &Shared, keys: &Arc<[String]>, last: &LockState) -> LockState {
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep(LOCK_STATE_POLL_INTERVAL).await;
         let state = LockState::read(&shared.nodes, keys, Duration::ZERO).await;
         if discriminant(&state) != discriminant(last) || state.owner() != last.owner() {
             return state;
@@ -106,7 +106,7 @@ impl Stream for Watch {
     type Item = LockState;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<LockState>> {
-        background::in_runtime(|| self.get_mut().states.poll_next_unpin(cx))
+        background::with_runtime_context(|| self.get_mut().states.poll_next_unpin(cx))
     }
 }
 

@@ -66,11 +66,11 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
 
 use self::backlog::Backlog;
-pub(crate) use self::pending::Pending;
-pub(crate) use self::progress::Progress;
+pub(crate) use self::pending::PendingRequest;
+pub(crate) use self::progress::ConnectProgress;
 #[cfg(feature = "redis")]
-pub(crate) use self::progress::Step;
-use self::stall::Stall;
+pub(crate) use self::progress::ConnectStep;
+use self::stall::StallTracker;
 use self::subscriptions::{Subscriptions, UnsubscribeOnDrop};
 #[cfg(any(feature = "redis", feature = "sim"))]
 pub(crate) use self::transport::CallLimits;
@@ -87,7 +87,7 @@ pub(crate) struct Connection<S> {
     transport: Arc<Transport<S>>,
     state: Arc<SharedState>,
     /// The channel to the worker. `None` until the worker has been started.
-    sender: Mutex<Option<UnboundedSender<Pending>>>,
+    sender: Mutex<Option<UnboundedSender<PendingRequest>>>,
 }
 
 /// What a handle and its worker share.
@@ -100,7 +100,7 @@ pub(crate) struct SharedState {
     /// Wakes the worker when subscriptions have changed.
     resubscribe: Notify,
     backlog: Backlog,
-    stall: Stall,
+    stall: StallTracker,
 }
 
 struct KnownStatus {
@@ -144,7 +144,7 @@ impl<S: Session + 'static> Connection<S> {
             subscriptions: Mutex::default(),
             resubscribe: Notify::new(),
             backlog: Backlog::new(),
-            stall: Stall::default(),
+            stall: StallTracker::default(),
         };
         Self {
             transport: Arc::new(transport),
@@ -157,30 +157,30 @@ impl<S: Session + 'static> Connection<S> {
         &self.state.name
     }
 
-    pub(crate) fn join(&self, peers: &Peers) {
-        self.state.known.lock().eligibility.join(peers);
+    pub(crate) fn join_peers(&self, peers: &Peers) {
+        self.state.known.lock().eligibility.attach_to_manager(peers);
     }
 
     /// Opens an extra connection that the worker does not use.
     #[cfg(feature = "redis")]
-    pub(crate) fn open_separate(
+    pub(crate) fn open_extra_session(
         &self,
     ) -> impl Future<Output = Result<S, NodeError>> + Send + use<S> {
         let transport = Arc::clone(&self.transport);
-        async move { (transport.connect)(Progress::new()).await }
+        async move { (transport.connect)(ConnectProgress::new()).await }
     }
 
     /// Queues `request`, or rejects it immediately if the backlog is full.
     pub(crate) fn send(&self, request: Request, responder: Responder) {
         if let Request::Extend { ttl, .. } = request {
-            self.state.stall.note_renewal(ttl);
+            self.state.stall.request_spare_for_renewal(ttl);
         }
         let slots = self.state.backlog.slots(&request);
-        let Some(slot) = slots.take() else {
+        let Some(slot) = slots.try_take() else {
             let detail = format!("{} requests are already waiting", slots.capacity);
             return responder.send(Err(NodeError::unsent(Cause::Backlog, detail)));
         };
-        self.send_to_worker(Pending::new(request, responder, slot));
+        self.send_to_worker(PendingRequest::new(request, responder, slot));
     }
 
     /// Notifies `subscriber` of releases of `keys` until the returned value is dropped.
@@ -206,14 +206,14 @@ impl<S: Session + 'static> Connection<S> {
             connection: known.connection,
             handshake_at: known.handshake_at,
             response_time: known.response_time,
-            undelivered: self.state.backlog.releases.taken(),
-            postponed: self.state.backlog.postponed.taken(),
+            undelivered: self.state.backlog.releases.taken_count(),
+            postponed: self.state.backlog.postponed.taken_count(),
             publishes: known.publishes,
             hides_restarts: self.transport.is_cluster,
             long_counters: known.eligibility.long_counters(),
             short_down_after: known
                 .eligibility
-                .primary()
+                .sentinel_primary()
                 .and_then(|primary| primary.short_down_after),
             ..NodeStatus::from_rejection(rejection.as_ref())
         }
@@ -228,7 +228,7 @@ impl<S: Session + 'static> Connection<S> {
 
     /// Sends `pending` to the worker. Starts a new worker if there is none, which also happens when
     /// the previous one has ended with its runtime.
-    fn send_to_worker(&self, pending: Pending) {
+    fn send_to_worker(&self, pending: PendingRequest) {
         let mut sender = self.sender.lock();
         let pending = match &*sender {
             None => pending,
@@ -255,7 +255,7 @@ impl<S: Session + 'static> Connection<S> {
 }
 
 impl SharedState {
-    fn response_time(&self) -> Duration {
+    fn latest_response_time(&self) -> Duration {
         self.known.lock().response_time
     }
 
@@ -287,7 +287,7 @@ impl SharedState {
     /// logs the end of an outage once the node votes again.
     fn record_info(&self, info: Option<&NodeInfo>) {
         let mut known = self.known.lock();
-        known.eligibility.update(&self.name, info);
+        known.eligibility.update_from_info(&self.name, info);
         known.connection = ConnectionState::Up;
         known.outage = None;
         known.has_slots |= info.is_some_and(|info| info.cluster);
@@ -322,6 +322,6 @@ impl SharedState {
     /// Logs a line about this node in the background, because logging may block.
     fn log(&self, line: impl FnOnce(&str) + Send + 'static) {
         let name = Arc::clone(&self.name);
-        background::log(move || line(&name));
+        background::log_without_blocking(move || line(&name));
     }
 }

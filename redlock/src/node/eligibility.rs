@@ -11,11 +11,11 @@ use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::floor::{LongCountersReason, NodeTime};
 use crate::node::primary::{CONFIRMATION_TTL, Primary};
-use crate::node::{NodeInfo, Peers, Request, Role, WHOLE_CLUSTER_WARNING};
+use crate::node::{CLUSTER_WITHOUT_INFO_WARNING, NodeInfo, Peers, Request, Role};
 use crate::protocol::resource::MAX_TTL_KEY;
 use crate::protocol::restart::RestartGuardState;
 
-const TOOK_OVER_MESSAGE: &str = "a replica took over recently";
+const RECENT_PROMOTION_MESSAGE: &str = "a replica took over recently";
 
 /// What a node's handle knows about whether the node may vote.
 pub(crate) struct Eligibility {
@@ -60,7 +60,7 @@ impl Eligibility {
         }
     }
 
-    pub(crate) fn join(&mut self, peers: &Peers) {
+    pub(crate) fn attach_to_manager(&mut self, peers: &Peers) {
         self.peers = Some(peers.clone());
     }
 
@@ -86,18 +86,18 @@ impl Eligibility {
     }
 
     /// Returns the client's time of day, if its calls may raise the node's high-water mark to it.
-    pub(crate) fn time_for_mark(&self) -> Option<u64> {
-        self.mark_or_long_counters()?.ok()
+    pub(crate) fn time_for_high_water_mark(&self) -> Option<u64> {
+        self.high_water_mark_or_reason()?.ok()
     }
 
     /// Returns why the node keeps long counters, although the manager has no `remember_tokens`.
     pub(crate) fn long_counters(&self) -> Option<LongCountersReason> {
-        self.mark_or_long_counters()?.err()
+        self.high_water_mark_or_reason()?.err()
     }
 
     /// Returns the time to raise the high-water mark to, or the reason why the node must keep long
     /// counters. Returns `None` if the node has no manager, or the manager sets `remember_tokens`.
-    fn mark_or_long_counters(&self) -> Option<Result<u64, LongCountersReason>> {
+    fn high_water_mark_or_reason(&self) -> Option<Result<u64, LongCountersReason>> {
         let peers = self.peers.as_ref()?;
         if peers.limits.remember.is_some() {
             return None;
@@ -110,13 +110,18 @@ impl Eligibility {
     }
 
     /// The server of the latest connection, if Sentinels have named it.
-    pub(crate) fn primary(&self) -> Option<&Primary> {
+    pub(crate) fn sentinel_primary(&self) -> Option<&Primary> {
         self.following.as_ref().map(|following| &following.primary)
     }
 
     /// Records a new connection to a server that Sentinels have named, and that reports `info`. A
     /// recent promotion is treated like a recent start.
-    pub(crate) fn follow(&mut self, name: &str, primary: Primary, info: Option<&NodeInfo>) {
+    pub(crate) fn record_sentinel_primary(
+        &mut self,
+        name: &str,
+        primary: Primary,
+        info: Option<&NodeInfo>,
+    ) {
         let now = self.clock.now();
         let age = primary.age;
         let is_new = |address| !primary.addresses.contains(address);
@@ -139,7 +144,7 @@ impl Eligibility {
             has_moved,
             is_after_failover,
         });
-        self.update(name, info);
+        self.update_from_info(name, info);
         if let Some(age) = age.filter(|_| !planted("fresh-promotion-ignored")) {
             self.restart_guard.record_promotion(age, now);
         }
@@ -151,7 +156,7 @@ impl Eligibility {
 
     /// Updates the state with the `INFO` of the node called `name`. Without `INFO`, restarts and
     /// role changes cannot be detected, so the node votes.
-    pub(crate) fn update(&mut self, name: &str, info: Option<&NodeInfo>) {
+    pub(crate) fn update_from_info(&mut self, name: &str, info: Option<&NodeInfo>) {
         let time = info.and_then(|info| info.unix_micros);
         self.time = time.map(|time| NodeTime::new(time, self.client_clock()));
         // Sentinels reveal a promotion even if the user may not run `INFO`, so carry on with an
@@ -178,7 +183,7 @@ impl Eligibility {
         // report, because a restarted server has forgotten the longer leases that it reported
         // earlier.
         let before = peers.quarantine();
-        let longer_before = peers.longer_max_ttl();
+        let longer_before = peers.longer_max_ttl_of_other_clients();
         peers.meet(name, info);
         let was_replica = std::mem::replace(&mut self.is_replica, info.role == Role::Replica);
         if let Some(length) = peers.quarantine().max(before) {
@@ -186,7 +191,7 @@ impl Eligibility {
             self.restart_guard
                 .observe(info.start_report(), was_promoted, length, now);
         }
-        let longer = longer_before.max(peers.longer_max_ttl());
+        let longer = longer_before.max(peers.longer_max_ttl_of_other_clients());
         self.prolonged_by = self
             .restart_guard_remaining()
             .and(self.prolonged_by.max(longer));
@@ -203,7 +208,7 @@ impl Eligibility {
             return Vec::new();
         };
         let mut problems = if is_cluster {
-            vec![WHOLE_CLUSTER_WARNING.to_owned()]
+            vec![CLUSTER_WITHOUT_INFO_WARNING.to_owned()]
         } else {
             NodeInfo::problems(info, peers.limits.max_ttl)
         };
@@ -232,7 +237,7 @@ impl Eligibility {
             .peers
             .as_ref()
             .and_then(|peers| peers.duplicate_of(name));
-        self.unusable_error(duplicate)
+        self.not_independent_primary_error(duplicate)
             .or_else(|| self.missing_permission.clone())
             .or_else(|| self.restart_guard_error())
     }
@@ -243,15 +248,15 @@ impl Eligibility {
     /// be healed with leases that outlast the restart guard (the lease checks that). If two names
     /// lead to one server, the name that reached it first keeps extending leases, because it may
     /// have granted them before the duplicate was known.
-    pub(crate) fn rejection(&self, name: &str, request: &Request) -> Option<NodeError> {
+    pub(crate) fn rejection_for_request(&self, name: &str, request: &Request) -> Option<NodeError> {
         match request {
             Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. } => None,
             Request::Acquire { .. } => self.ineligibility(name),
             Request::Extend { ttl, .. } if !ttl.is_zero() && self.old_primary_may_grant() => {
-                let detail = format!("{TOOK_OVER_MESSAGE}, and cannot renew leases yet");
+                let detail = format!("{RECENT_PROMOTION_MESSAGE}, and cannot renew leases yet");
                 Some(NodeError::unsent(Cause::NotReady, detail))
             }
-            _ => self.unusable_error(
+            _ => self.not_independent_primary_error(
                 self.peers
                     .as_ref()
                     .and_then(|peers| peers.earlier_duplicate_of(name)),
@@ -275,11 +280,14 @@ impl Eligibility {
 
     /// Returns an error if the node is not an independent primary: it is a replica, is cut off from
     /// its Sentinels and replicas, or has a `duplicate`.
-    fn unusable_error(&self, duplicate: Option<String>) -> Option<NodeError> {
+    fn not_independent_primary_error(&self, duplicate: Option<String>) -> Option<NodeError> {
         if self.is_replica {
             return Some(NodeError::unsent(Cause::Replica, ""));
         }
-        if let Some(primary) = self.primary().filter(|primary| primary.is_cut_off()) {
+        if let Some(primary) = self
+            .sentinel_primary()
+            .filter(|primary| primary.is_cut_off())
+        {
             return Some(primary.cut_off_error().into_unsent());
         }
         duplicate.map(|other| NodeError::unsent(Cause::SameServer { other }, ""))
@@ -293,11 +301,11 @@ impl Eligibility {
             .then(|| match &self.following {
                 Some(following) if !following.has_moved => {
                     format!(
-                        "{TOOK_OVER_MESSAGE}; starting or resetting most Sentinels has the same \
+                        "{RECENT_PROMOTION_MESSAGE}; starting or resetting most Sentinels has the same \
                          effect"
                     )
                 }
-                _ => TOOK_OVER_MESSAGE.to_owned(),
+                _ => RECENT_PROMOTION_MESSAGE.to_owned(),
             });
         let prolonged = self.prolonged_by.map(|max_ttl| {
             format!(
@@ -343,7 +351,7 @@ mod tests {
         };
         let peers = Peers::new(limits, RestartGuard::MaxTtl, Clock::tokio());
         let mut node = Eligibility::new(Clock::tokio());
-        node.join(&peers);
+        node.attach_to_manager(&peers);
         (node, peers)
     }
 
@@ -393,8 +401,12 @@ mod tests {
             ("a move, no age", "c", None, None, Some(11), true, true),
         ] {
             let (mut node, peers) = node();
-            node.follow("node", primary("ab", Some(99)), Some(&server("1")));
-            node.follow("node", primary(addresses, age), run_id.map(server).as_ref());
+            node.record_sentinel_primary("node", primary("ab", Some(99)), Some(&server("1")));
+            node.record_sentinel_primary(
+                "node",
+                primary(addresses, age),
+                run_id.map(server).as_ref(),
+            );
             assert_eq!(
                 node.restart_guard_remaining().map(|it| it.as_secs()),
                 guard,
@@ -406,7 +418,11 @@ mod tests {
                 "{case}"
             );
             tokio::time::advance(Duration::from_millis(999)).await;
-            assert_eq!(node.rejection("node", &renewal).is_some(), pauses, "{case}");
+            assert_eq!(
+                node.rejection_for_request("node", &renewal).is_some(),
+                pauses,
+                "{case}"
+            );
         }
     }
 
@@ -416,7 +432,7 @@ mod tests {
         for told in [[longer, None, None], [None, None, longer]] {
             let (mut node, _) = node();
             for (run_id, max_ttl) in ["1", "2", "2"].into_iter().zip(told) {
-                node.update(
+                node.update_from_info(
                     "node",
                     Some(&NodeInfo {
                         max_ttl,

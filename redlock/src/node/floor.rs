@@ -10,12 +10,12 @@ use crate::failpoint::planted;
 
 /// How far a client's clock may be ahead of the node's before the client stops raising the
 /// high-water mark.
-const MAX_CLOCK_LEAD: Duration = Duration::from_secs(5);
+const MAX_CLIENT_CLOCK_LEAD: Duration = Duration::from_secs(5);
 
 /// The mark rises in steps of this many microseconds, so that most calls of a busy client need not
 /// write it. A larger step would cost write-backs: when the floor rises, it is ahead of the
 /// proposals for up to one step.
-const MARK_STEP_MICROS: u64 = 5_000;
+const HIGH_WATER_MARK_STEP_MICROS: u64 = 5_000;
 
 /// Why a node keeps long counters even though the client uses the default settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl fmt::Display for LongCountersReason {
             Self::ClockUnknown => f.write_str("the client cannot read the server's clock in INFO"),
             Self::ClockAhead => write!(
                 f,
-                "the client's clock is more than {MAX_CLOCK_LEAD:?} ahead of the server's"
+                "the client's clock is more than {MAX_CLIENT_CLOCK_LEAD:?} ahead of the server's"
             ),
         }
     }
@@ -71,12 +71,12 @@ impl NodeTime {
     pub(crate) fn high_water_mark(self, clock: Clock) -> Result<u64, LongCountersReason> {
         let latest = Duration::from_micros(self.unix_micros)
             + clock.now().since(self.read_at)
-            + MAX_CLOCK_LEAD;
+            + MAX_CLIENT_CLOCK_LEAD;
         let time = clock.unix_micros();
         if Duration::from_micros(time) > latest && !planted("clock-ahead-raises-mark") {
             return Err(LongCountersReason::ClockAhead);
         }
-        Ok(time.next_multiple_of(MARK_STEP_MICROS))
+        Ok(time.next_multiple_of(HIGH_WATER_MARK_STEP_MICROS))
     }
 }
 
@@ -86,7 +86,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_client_clock_is_trusted_unless_over_five_seconds_ahead_of_the_node() {
-        let clock = Clock::reproducible();
+        let clock = Clock::tokio_with_fixed_epoch();
         let node = NodeTime::new(clock.unix_micros(), clock);
         tokio::time::advance(Duration::from_secs(60)).await;
         for seconds in [-3_600, 0, 5] {

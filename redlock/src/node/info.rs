@@ -4,17 +4,17 @@ use crate::protocol::restart::StartReport;
 
 /// The largest clock difference that is not reported as a problem. The restart guard is extended by
 /// twice the difference.
-const MAX_CLOCK_DIFFERENCE_MS: u64 = 1_000;
+const CLOCK_DIFFERENCE_WARNING_MS: u64 = 1_000;
 
 /// The percentage of `maxmemory` at which a server's memory use is reported as a problem.
 const MEMORY_WARNING_PERCENT: u64 = 80;
 
 /// The warning for a node whose URL ends in `#insecure`.
-pub(crate) const UNVERIFIED_WARNING: &str = "the node's certificate is not checked (#insecure), so any \
+pub(crate) const UNVERIFIED_CERTIFICATE_WARNING: &str = "the node's certificate is not checked (#insecure), so any \
     server on the network path can impersonate the node";
 
 /// The warning for a node that is a whole cluster.
-pub(crate) const WHOLE_CLUSTER_WARNING: &str = "the shards of a cluster are not asked for INFO, so \
+pub(crate) const CLUSTER_WITHOUT_INFO_WARNING: &str = "the shards of a cluster are not asked for INFO, so \
     restarts cannot be detected; make sure that maxmemory-policy is noeviction on every shard";
 
 /// What a server reports about itself. A field is `None` if the server does not report it, which
@@ -92,7 +92,7 @@ impl NodeInfo {
         problems.extend(info.memory_problem());
         if let Some(ahead) = info
             .clock_ahead_ms
-            .filter(|ahead| ahead.unsigned_abs() > MAX_CLOCK_DIFFERENCE_MS)
+            .filter(|ahead| ahead.unsigned_abs() > CLOCK_DIFFERENCE_WARNING_MS)
         {
             let seconds = ahead / 1_000;
             problems.push(format!(

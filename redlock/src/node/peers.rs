@@ -91,7 +91,7 @@ impl Peers {
     /// Returns how long a node is kept from voting after it starts, based on the longest lease that
     /// any node has reported. Returns `None` if the restart guard is off.
     pub fn quarantine(&self) -> Option<Duration> {
-        let reported = self.longer_max_ttl().unwrap_or_default();
+        let reported = self.longer_max_ttl_of_other_clients().unwrap_or_default();
         self.limits.restart_guard_period(self.guard, reported)
     }
 
@@ -110,7 +110,7 @@ impl Peers {
     }
 
     /// Returns the longest `max_ttl` of other clients, if it extends the restart guard.
-    pub(super) fn longer_max_ttl(&self) -> Option<Duration> {
+    pub(super) fn longer_max_ttl_of_other_clients(&self) -> Option<Duration> {
         let servers = self.servers.lock();
         let reported = servers.values().map(|server| server.max_ttl).max()?;
         let counts = self.guard == RestartGuard::MaxTtl && !planted("max-ttl-of-others-ignored");

@@ -15,7 +15,7 @@ pub(crate) const CONFIRMATION_TTL: Duration = Duration::from_secs(1);
 
 /// The lowest safe `down-after-milliseconds`. Once a primary is cut off, its responses stop
 /// counting within this time, so the Sentinels must not replace it any sooner.
-pub(crate) const MIN_DOWN_AFTER: Duration = Duration::from_secs(4);
+pub(crate) const MIN_SAFE_DOWN_AFTER: Duration = Duration::from_secs(4);
 
 /// Returns the message that explains why the primary at `address` is not granting or renewing
 /// locks.
@@ -35,7 +35,7 @@ pub(crate) struct Primary {
     /// How long the Sentinels had been naming the server when the client connected. `None` if they
     /// do not report that.
     pub(crate) age: Option<Duration>,
-    /// The Sentinels' `down-after-milliseconds`, if it is less than [`MIN_DOWN_AFTER`].
+    /// The Sentinels' `down-after-milliseconds`, if it is less than [`MIN_SAFE_DOWN_AFTER`].
     pub(crate) short_down_after: Option<Duration>,
     pub(crate) status: watch::Receiver<PrimaryStatus>,
 }
@@ -65,7 +65,7 @@ impl PrimaryStatus {
         self.confirmed_until = self.confirmed_until.max(Some(moment));
     }
 
-    fn confirms(&self, arrival: Moment) -> bool {
+    fn confirms_response_at(&self, arrival: Moment) -> bool {
         self.confirmed_until.is_some_and(|until| arrival <= until)
     }
 }
@@ -73,7 +73,7 @@ impl PrimaryStatus {
 impl Primary {
     /// Whether a response that arrives now would count.
     pub(crate) fn is_confirmed(&self, clock: Clock) -> bool {
-        self.status.borrow().confirms(clock.now())
+        self.status.borrow().confirms_response_at(clock.now())
     }
 
     /// Whether the server has neither a majority nor a replica.
@@ -93,22 +93,22 @@ impl Primary {
         &mut self,
         arrival: Moment,
     ) -> Result<bool, NodeError> {
-        self.wait_for(|status| status.confirms(arrival) || status.is_cut_off)
+        self.wait_for_status(|status| status.confirms_response_at(arrival) || status.is_cut_off)
             .await?;
-        Ok(self.status.borrow().confirms(arrival))
+        Ok(self.status.borrow().confirms_response_at(arrival))
     }
 
     /// Waits until the Sentinels name another server, and returns the error that ends the
     /// connection. Cancel-safe.
     pub(crate) async fn wait_until_replaced(&mut self) -> NodeError {
         loop {
-            if let Err(error) = self.wait_for(|_| false).await {
+            if let Err(error) = self.wait_for_status(|_| false).await {
                 return error;
             }
         }
     }
 
-    async fn wait_for(
+    async fn wait_for_status(
         &mut self,
         is_reached: impl Fn(&PrimaryStatus) -> bool,
     ) -> Result<(), NodeError> {

@@ -45,7 +45,7 @@ use self::url::UrlKind;
 pub use self::url::{has_tls, mask_urls, split_urls};
 use crate::clock::Clock;
 use crate::error::{Cause, ConfigError, NodeError};
-use crate::node::connection::{Connection, Progress, Step, Transport};
+use crate::node::connection::{ConnectProgress, ConnectStep, Connection, Transport};
 use crate::node::{Node, NodeStatus, Peers, Request, Responder, Subscriber, Warning, WarningKind};
 use crate::rng::Rng;
 
@@ -224,7 +224,7 @@ impl RedisNode {
             false,
             Dialer::new(),
             move |dialer, progress| {
-                let finding = run_factory(&find, &threads, &progress);
+                let finding = run_factory_on_blocking_thread(&find, &threads, &progress);
                 Box::pin(async move {
                     let client = finding.await?;
                     RedisSession::open(&dialer, client.get_connection_info(), &progress).await
@@ -275,11 +275,16 @@ impl RedisNode {
         let factory = Arc::new(connect);
         let threads = BlockingThreads::new();
         Self::new(name.into(), true, Dialer::new(), move |_, progress| {
-            let connecting = run_factory(&factory, &threads, &progress);
+            let connecting = run_factory_on_blocking_thread(&factory, &threads, &progress);
             let routed = |connection: C| {
                 let for_counting = connection.clone();
-                RedisSession::routed(
-                    move |command| Box::pin(cluster::send(connection.clone(), command)),
+                RedisSession::with_cluster_routing(
+                    move |command| {
+                        Box::pin(cluster::send_via_cluster_client(
+                            connection.clone(),
+                            command,
+                        ))
+                    },
                     |is_sharded| cluster::detect_sharding(for_counting, is_sharded),
                 )
             };
@@ -298,7 +303,7 @@ impl RedisNode {
     /// `redlock` command.
     #[doc(hidden)]
     pub async fn query(&self, command: Cmd) -> Result<Value, NodeError> {
-        let session = self.connection.open_separate().await?;
+        let session = self.connection.open_extra_session().await?;
         session.query(command).await
     }
 
@@ -306,7 +311,7 @@ impl RedisNode {
         name: String,
         is_cluster: bool,
         dialer: impl Into<Arc<Dialer>>,
-        connect: impl Fn(Arc<Dialer>, Progress) -> ConnectFuture + Send + Sync + 'static,
+        connect: impl Fn(Arc<Dialer>, ConnectProgress) -> ConnectFuture + Send + Sync + 'static,
     ) -> Self {
         let dialer = dialer.into();
         let shared = Arc::clone(&dialer);
@@ -332,22 +337,23 @@ type ConnectFuture = BoxFuture<'static, Result<RedisSession, NodeError>>;
 
 /// Runs the caller's factory `function` on one of `threads`, because it may block or wait for one
 /// of this crate's locks.
-fn run_factory<F, R, T>(
+fn run_factory_on_blocking_thread<F, R, T>(
     function: &Arc<F>,
     threads: &BlockingThreads,
-    progress: &Progress,
+    progress: &ConnectProgress,
 ) -> impl Future<Output = Result<T, NodeError>> + Send + use<F, R, T>
 where
     F: Fn() -> R + Send + Sync + 'static,
     R: Future<Output = RedisResult<T>> + Send + 'static,
     T: Send + 'static,
 {
-    progress.start_step(Step::Factory);
+    progress.start_step(ConnectStep::Factory);
     let function = Arc::clone(function);
     let threads = threads.clone();
     async move {
         match threads.run(move || function()).await {
-            Ok(made) => made.map_err(|error| errors::node_error(&error, None, true).into_unsent()),
+            Ok(made) => made
+                .map_err(|error| errors::to_redacted_node_error(&error, None, true).into_unsent()),
             Err(panicked) => Err(NodeError::unsent(Cause::Refused, panicked.to_string())),
         }
     }
@@ -362,8 +368,8 @@ impl Node for RedisNode {
         if let Some(warning) = self.url_warning() {
             tracing::warn!(node = %self.name(), "{warning}");
         }
-        self.dialer.join(peers);
-        self.connection.join(peers);
+        self.dialer.attach_to_manager(peers);
+        self.connection.join_peers(peers);
     }
 
     fn send(&self, request: Request, responder: Responder) {
@@ -379,8 +385,8 @@ impl Node for RedisNode {
         prefix: &str,
         step_timeout: Duration,
     ) -> BoxFuture<'static, Result<Vec<String>, NodeError>> {
-        scan::held_keys(
-            self.connection.open_separate(),
+        scan::list_held_keys(
+            self.connection.open_extra_session(),
             prefix.to_owned(),
             step_timeout,
         )
@@ -394,7 +400,7 @@ impl Node for RedisNode {
         #[cfg(feature = "sentinel")]
         let warnings = warnings.or_else(|| self.sentinels.as_ref()?.warnings());
         NodeStatus {
-            is_unverified: self.dialer.is_unverified(),
+            is_unverified: self.dialer.skips_certificate_check(),
             warnings,
             ..self.connection.status()
         }

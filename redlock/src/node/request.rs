@@ -132,7 +132,7 @@ impl Request {
     /// Returns the request that sets the keys of `claim` for `ttl` without making them a lease. It
     /// touches no counter, and also reaches a node that does not vote yet. The node sees it as a
     /// heal with token zero.
-    pub(crate) fn mark(claim: &Arc<Claim>, ttl: Duration) -> Self {
+    pub(crate) fn set_keys_without_lease(claim: &Arc<Claim>, ttl: Duration) -> Self {
         Self::Heal {
             claim: Arc::clone(claim),
             ttl,
@@ -140,9 +140,9 @@ impl Request {
         }
     }
 
-    /// Returns the requests that give a [mark](Self::mark) its full `ttl` again: a release, and the
-    /// mark.
-    pub(crate) fn refresh_mark(claim: &Arc<Claim>, ttl: Duration) -> [Self; 2] {
+    /// Returns the requests that give a [mark](Self::set_keys_without_lease) its full `ttl` again:
+    /// a release, and the mark.
+    pub(crate) fn refresh_keys_without_lease(claim: &Arc<Claim>, ttl: Duration) -> [Self; 2] {
         let release = Self::Release {
             claim: Arc::clone(claim),
             notify: false,
@@ -154,7 +154,7 @@ impl Request {
                 Duration::ZERO
             },
         };
-        [release, Self::mark(claim, ttl)]
+        [release, Self::set_keys_without_lease(claim, ttl)]
     }
 
     /// Returns the request that checks whether the keys still hold `claim`, without extending them.

@@ -52,7 +52,7 @@ impl Responder {
         Self::for_recipient(Arc::new(Callback(Some(deliver).into())), 0)
     }
 
-    pub(crate) fn is_needed(&self) -> bool {
+    pub(crate) fn is_request_still_needed(&self) -> bool {
         self.recipient
             .as_ref()
             .is_none_or(|recipient| recipient.needs_request(self.node))

@@ -88,7 +88,7 @@ impl SimNode {
     #[must_use]
     pub fn over(&self, network: SimNetwork, seed: u64) -> Self {
         let transport = SimTransport::new(&self.server, network, seed);
-        let connection = Connection::new(Arc::clone(&self.name), transport.transport());
+        let connection = Connection::new(Arc::clone(&self.name), transport.worker_transport());
         let route = Arc::new(Route::Network(connection, transport));
         Self {
             name: Arc::clone(&self.name),
@@ -138,7 +138,7 @@ impl SimNode {
     /// Moves the clock that expires the node's keys forward.
     #[doc(hidden)]
     pub fn jump(&self, by: Duration) {
-        self.server.lock().jump(by);
+        self.server.lock().jump_clock(by);
     }
 
     /// How many token counters exist now.
@@ -191,7 +191,7 @@ impl SimLink {
     /// Breaks the connection. The client notices immediately and reconnects.
     pub fn reset(&self) {
         if let Route::Network(_, transport) = &*self.route {
-            transport.reset();
+            transport.break_connection();
         }
     }
 
@@ -217,13 +217,13 @@ impl Route {
 
 impl DirectHandle {
     /// Rereads the node's `INFO` if the node has restarted or its restart guard has run out.
-    fn refresh(&mut self, name: &str, server: &mut Server) {
+    fn refresh_info_if_outdated(&mut self, name: &str, server: &mut Server) {
         let max_ttl = self.eligibility.max_ttl();
         if self.start != Some(server.starts)
             || self.eligibility.restart_guard_remaining() == Some(Duration::ZERO)
         {
             let info = server.info(max_ttl, self.eligibility.client_clock());
-            self.eligibility.update(name, Some(&info));
+            self.eligibility.update_from_info(name, Some(&info));
             self.start = Some(server.starts);
         } else if let Some(max_ttl) = max_ttl {
             server.record_max_ttl(max_ttl);
@@ -240,14 +240,14 @@ impl DirectHandle {
         if !server.up {
             return Err(NodeError::unsent(Cause::Refused, "the node is stopped"));
         }
-        self.refresh(name, server);
-        if let Some(rejection) = self.eligibility.rejection(name, request) {
+        self.refresh_info_if_outdated(name, server);
+        if let Some(rejection) = self.eligibility.rejection_for_request(name, request) {
             return Err(rejection);
         }
         let caller = Caller {
             handle: Some(handle_id),
             clock: self.eligibility.client_clock(),
-            time: self.eligibility.time_for_mark(),
+            time: self.eligibility.time_for_high_water_mark(),
         };
         server.apply(caller, request)
     }
@@ -298,11 +298,11 @@ impl Node for SimNode {
                     eligibility: Eligibility::new(Clock::tokio()),
                     start: None,
                 };
-                direct.eligibility.join(peers);
+                direct.eligibility.attach_to_manager(peers);
             }
             Route::Network(connection, transport) => {
                 transport.set_client_clock(peers.clock);
-                connection.join(peers);
+                connection.join_peers(peers);
             }
         }
     }
@@ -362,7 +362,7 @@ impl Node for SimNode {
                 let mut direct = direct.lock();
                 let mut server = self.server.lock();
                 if direct.start.is_some() && server.up {
-                    direct.refresh(&self.name, &mut server);
+                    direct.refresh_info_if_outdated(&self.name, &mut server);
                 }
                 let ineligible = direct.eligibility.ineligibility(&self.name);
                 NodeStatus {

@@ -41,14 +41,14 @@ pub async fn conformance(node: impl Node) {
     suite.grants_only_what_is_free().await;
     suite.takes_several_keys_or_none().await;
     suite.extends_only_what_is_held().await;
-    suite.never_shortens().await;
+    suite.never_shortens_a_lease().await;
     suite.releases_only_its_own().await;
     suite.keeps_released_keys_for_a_time().await;
     suite.tells_who_holds().await;
     suite.grants_ever_larger_tokens().await;
     suite.records_tokens_only_for_holders().await;
-    suite.gives_back_only_what_is_free().await;
-    suite.tells_what_it_is().await;
+    suite.heals_only_free_keys().await;
+    suite.reports_run_id_and_role().await;
     suite.keeps_the_order_of_requests().await;
     suite.applies_abandoned_requests().await;
     suite.lets_keys_expire().await;
@@ -86,7 +86,7 @@ pub fn ask<N: Node + ?Sized>(
 
 /// Returns `token` increased by `by`.
 fn token_above(token: FencingToken, by: u64) -> FencingToken {
-    token.above(by).unwrap_or(token)
+    token.checked_add(by).unwrap_or(token)
 }
 
 struct Suite {
@@ -98,14 +98,14 @@ fn fresh_keys(names: &[&str]) -> Arc<[String]> {
     names.iter().map(|name| format!("{fresh}:{name}")).collect()
 }
 
-fn claim(keys: &Arc<[String]>) -> Arc<Claim> {
+fn new_writer_claim(keys: &Arc<[String]>) -> Arc<Claim> {
     Arc::new(Claim::new(
         Arc::clone(keys),
         new_lock_value("suite", rand::random()),
     ))
 }
 
-fn acquire(claim: &Arc<Claim>, ttl: Duration) -> Request {
+fn acquire_request(claim: &Arc<Claim>, ttl: Duration) -> Request {
     Request::Acquire {
         claim: Arc::clone(claim),
         ttl,
@@ -114,7 +114,7 @@ fn acquire(claim: &Arc<Claim>, ttl: Duration) -> Request {
     }
 }
 
-fn extend(claim: &Arc<Claim>, ttl: Duration) -> Request {
+fn extend_request(claim: &Arc<Claim>, ttl: Duration) -> Request {
     Request::Extend {
         claim: Arc::clone(claim),
         ttl,
@@ -122,7 +122,7 @@ fn extend(claim: &Arc<Claim>, ttl: Duration) -> Request {
     }
 }
 
-fn release(claim: &Arc<Claim>) -> Request {
+fn release_request(claim: &Arc<Claim>) -> Request {
     Request::Release {
         claim: Arc::clone(claim),
         notify: false,
@@ -131,7 +131,7 @@ fn release(claim: &Arc<Claim>) -> Request {
     }
 }
 
-fn assert_held(reply: &Result<Reply, NodeError>, rule: &str) {
+fn assert_rejected_as_held(reply: &Result<Reply, NodeError>, rule: &str) {
     match reply {
         Ok(Reply::Held {
             value,
@@ -155,12 +155,12 @@ impl Suite {
         }
     }
 
-    async fn expect(&self, request: Request, reply: Reply, rule: &str) {
+    async fn expect_reply(&self, request: Request, reply: Reply, rule: &str) {
         assert_eq!(self.ask(request).await, Ok(reply), "{rule}");
     }
 
     async fn expect_granted(&self, claim: &Arc<Claim>, ttl: Duration, rule: &str) -> FencingToken {
-        match self.ask(acquire(claim, ttl)).await {
+        match self.ask(acquire_request(claim, ttl)).await {
             Ok(Reply::Granted { token }) => token,
             other => panic!("{rule}: {other:?}"),
         }
@@ -174,16 +174,17 @@ impl Suite {
         token: FencingToken,
         rule: &str,
     ) {
-        let claim = claim(keys);
+        let claim = new_writer_claim(keys);
         let request = Request::Acquire {
             claim: Arc::clone(&claim),
             ttl: TTL,
             proposal,
             span: 1,
         };
-        self.expect(request, Reply::Granted { token }, rule).await;
-        self.expect(
-            release(&claim),
+        self.expect_reply(request, Reply::Granted { token }, rule)
+            .await;
+        self.expect_reply(
+            release_request(&claim),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
@@ -192,24 +193,24 @@ impl Suite {
 
     async fn grants_only_what_is_free(&self) {
         let keys = fresh_keys(&["a"]);
-        let (first, second) = (claim(&keys), claim(&keys));
+        let (first, second) = (new_writer_claim(&keys), new_writer_claim(&keys));
         self.expect_granted(&first, TTL, "a free key is granted")
             .await;
-        let again = self.ask(acquire(&second, TTL)).await;
-        assert_held(
+        let again = self.ask(acquire_request(&second, TTL)).await;
+        assert_rejected_as_held(
             &again,
             "a held key is rejected, with the time it has to live",
         );
-        self.expect(
-            release(&first),
+        self.expect_reply(
+            release_request(&first),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
         .await;
         self.expect_granted(&second, TTL, "a released key is free")
             .await;
-        self.expect(
-            release(&second),
+        self.expect_reply(
+            release_request(&second),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
@@ -219,11 +220,11 @@ impl Suite {
     async fn takes_several_keys_or_none(&self) {
         let all = fresh_keys(&["a", "b", "c"]);
         let middle: Arc<[String]> = Arc::from([all[1].clone()]);
-        let (holder, wanting) = (claim(&middle), claim(&all));
+        let (holder, wanting) = (new_writer_claim(&middle), new_writer_claim(&all));
         self.expect_granted(&holder, TTL, "a free key is granted")
             .await;
-        let rejected = self.ask(acquire(&wanting, TTL)).await;
-        assert_held(&rejected, "several keys with one held are rejected");
+        let rejected = self.ask(acquire_request(&wanting, TTL)).await;
+        assert_rejected_as_held(&rejected, "several keys with one held are rejected");
         let states = self
             .ask(Request::Inspect {
                 keys: Arc::clone(&all),
@@ -242,22 +243,22 @@ impl Suite {
             KeyState::Free,
             "a rejected acquire leaves no key behind"
         );
-        self.expect(
-            release(&holder),
+        self.expect_reply(
+            release_request(&holder),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
         .await;
         self.expect_granted(&wanting, TTL, "all free keys are granted")
             .await;
-        self.expect(
-            extend(&wanting, TTL),
+        self.expect_reply(
+            extend_request(&wanting, TTL),
             Reply::Done,
             "all held keys are extended",
         )
         .await;
-        self.expect(
-            release(&wanting),
+        self.expect_reply(
+            release_request(&wanting),
             Reply::Released { listeners: 0 },
             "all held keys are released",
         )
@@ -266,43 +267,43 @@ impl Suite {
 
     async fn extends_only_what_is_held(&self) {
         let keys = fresh_keys(&["a"]);
-        let (holder, other) = (claim(&keys), claim(&keys));
-        self.expect(
-            extend(&holder, TTL),
+        let (holder, other) = (new_writer_claim(&keys), new_writer_claim(&keys));
+        self.expect_reply(
+            extend_request(&holder, TTL),
             Reply::NotHeld,
             "a free key is not extended",
         )
         .await;
         self.expect_granted(&holder, TTL, "an extend does not create a missing key")
             .await;
-        self.expect(
-            extend(&other, TTL),
+        self.expect_reply(
+            extend_request(&other, TTL),
             Reply::NotHeld,
             "another's key is not extended",
         )
         .await;
-        self.expect(
-            extend(&holder, TTL),
+        self.expect_reply(
+            extend_request(&holder, TTL),
             Reply::Done,
             "one's own key is extended",
         )
         .await;
-        self.expect(
-            release(&holder),
+        self.expect_reply(
+            release_request(&holder),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
         .await;
     }
 
-    async fn never_shortens(&self) {
+    async fn never_shortens_a_lease(&self) {
         let keys = fresh_keys(&["a"]);
-        let holder = claim(&keys);
+        let holder = new_writer_claim(&keys);
         self.expect_granted(&holder, TTL, "a free key is granted")
             .await;
         let short = Duration::from_secs(1);
-        self.expect(
-            extend(&holder, short),
+        self.expect_reply(
+            extend_request(&holder, short),
             Reply::Done,
             "a held key is extended",
         )
@@ -311,8 +312,8 @@ impl Suite {
             panic!("the key is held")
         };
         assert!(left > short, "an extend never shortens: {left:?}");
-        self.expect(
-            release(&holder),
+        self.expect_reply(
+            release_request(&holder),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
@@ -321,35 +322,35 @@ impl Suite {
 
     async fn releases_only_its_own(&self) {
         let keys = fresh_keys(&["a"]);
-        let (holder, other) = (claim(&keys), claim(&keys));
-        self.expect(
-            release(&holder),
+        let (holder, other) = (new_writer_claim(&keys), new_writer_claim(&keys));
+        self.expect_reply(
+            release_request(&holder),
             Reply::NotHeld,
             "a free key is not released",
         )
         .await;
         self.expect_granted(&holder, TTL, "a free key is granted")
             .await;
-        self.expect(
-            release(&other),
+        self.expect_reply(
+            release_request(&other),
             Reply::NotHeld,
             "another's key is not released",
         )
         .await;
-        self.expect(
-            extend(&holder, TTL),
+        self.expect_reply(
+            extend_request(&holder, TTL),
             Reply::Done,
             "a key stays held after another client's release",
         )
         .await;
-        self.expect(
-            release(&holder),
+        self.expect_reply(
+            release_request(&holder),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
         .await;
-        self.expect(
-            release(&holder),
+        self.expect_reply(
+            release_request(&holder),
             Reply::NotHeld,
             "a key is released only once",
         )
@@ -358,7 +359,7 @@ impl Suite {
 
     async fn keeps_released_keys_for_a_time(&self) {
         let keys = fresh_keys(&["a"]);
-        let (holder, other) = (claim(&keys), claim(&keys));
+        let (holder, other) = (new_writer_claim(&keys), new_writer_claim(&keys));
         let keep = |claim, keep| Request::Release {
             claim: Arc::clone(claim),
             notify: true,
@@ -367,14 +368,14 @@ impl Suite {
         };
         self.expect_granted(&holder, TTL, "a free key is granted")
             .await;
-        self.expect(
+        self.expect_reply(
             keep(&other, TTL / 3),
             Reply::NotHeld,
             "another's key is not released",
         )
         .await;
         for time in [TTL / 3, TTL] {
-            self.expect(
+            self.expect_reply(
                 keep(&holder, time),
                 Reply::Released { listeners: 0 },
                 "the holder releases",
@@ -386,12 +387,12 @@ impl Suite {
                 "a kept key expires after the shortest requested time: {left:?}"
             );
         }
-        assert_held(
-            &self.ask(acquire(&other, TTL)).await,
+        assert_rejected_as_held(
+            &self.ask(acquire_request(&other, TTL)).await,
             "a key that is kept is rejected",
         );
-        self.expect(
-            release(&holder),
+        self.expect_reply(
+            release_request(&holder),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
@@ -400,12 +401,12 @@ impl Suite {
 
     async fn tells_who_holds(&self) {
         let keys = fresh_keys(&["a"]);
-        let holder = claim(&keys);
+        let holder = new_writer_claim(&keys);
         let inspect = || Request::Inspect {
             keys: Arc::clone(&keys),
         };
         let free = Reply::Keys(vec![KeyState::Free]);
-        self.expect(inspect(), free.clone(), "a free key is free")
+        self.expect_reply(inspect(), free.clone(), "a free key is free")
             .await;
         self.expect_granted(&holder, TTL, "inspecting does not acquire")
             .await;
@@ -431,13 +432,14 @@ impl Suite {
             },
             other => panic!("inspect returns keys: {other:?}"),
         }
-        self.expect(
-            release(&holder),
+        self.expect_reply(
+            release_request(&holder),
             Reply::Released { listeners: 0 },
             "inspecting does not release",
         )
         .await;
-        self.expect(inspect(), free, "a released key is free").await;
+        self.expect_reply(inspect(), free, "a released key is free")
+            .await;
     }
 
     async fn grants_ever_larger_tokens(&self) {
@@ -466,16 +468,16 @@ impl Suite {
         let rule = "a smaller proposal gets the next token";
         self.expect_token(&one, shorter, token_above(FUTURE_TOKEN, 3), rule)
             .await;
-        let (holder, rule) = (claim(&low), "the holder records its token");
+        let (holder, rule) = (new_writer_claim(&low), "the holder records its token");
         self.expect_granted(&holder, TTL, "a free key is granted")
             .await;
         let raise = Request::Raise {
             claim: Arc::clone(&holder),
             token: shorter,
         };
-        self.expect(raise, Reply::Done, rule).await;
+        self.expect_reply(raise, Reply::Done, rule).await;
         let released = Reply::Released { listeners: 0 };
-        self.expect(release(&holder), released, "the holder releases")
+        self.expect_reply(release_request(&holder), released, "the holder releases")
             .await;
         let mut last = token_above(FUTURE_TOKEN, 10_000);
         for keys in [&low, &one] {
@@ -483,7 +485,7 @@ impl Suite {
                 .await;
         }
         for keys in [&one, &both, &one, &both] {
-            let claim = claim(keys);
+            let claim = new_writer_claim(keys);
             let token = self
                 .expect_granted(&claim, TTL, "a free key is granted")
                 .await;
@@ -492,8 +494,8 @@ impl Suite {
                 token_above(last, 1),
                 "one token above all counters of the claim"
             );
-            self.expect(
-                release(&claim),
+            self.expect_reply(
+                release_request(&claim),
                 Reply::Released { listeners: 0 },
                 "the holder releases",
             )
@@ -504,7 +506,7 @@ impl Suite {
 
     async fn records_tokens_only_for_holders(&self) {
         let keys = fresh_keys(&["a"]);
-        let (holder, other) = (claim(&keys), claim(&keys));
+        let (holder, other) = (new_writer_claim(&keys), new_writer_claim(&keys));
         let token = self
             .expect_granted(&holder, TTL, "a free key is granted")
             .await;
@@ -516,31 +518,31 @@ impl Suite {
             claim: Arc::clone(claim),
             token,
         };
-        self.expect(
+        self.expect_reply(
             raise(&other, higher),
             Reply::NotHeld,
             "a client without the lock records nothing",
         )
         .await;
-        self.expect(
+        self.expect_reply(
             raise(&holder, high),
             Reply::Done,
             "the holder records its token",
         )
         .await;
-        self.expect(
+        self.expect_reply(
             raise(&holder, token),
             Reply::Done,
             "recording a smaller token changes nothing",
         )
         .await;
-        self.expect(
-            release(&holder),
+        self.expect_reply(
+            release_request(&holder),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
         .await;
-        self.expect(
+        self.expect_reply(
             raise(&holder, higher),
             Reply::NotHeld,
             "a former holder records nothing",
@@ -554,18 +556,18 @@ impl Suite {
             token_above(high, 1),
             "a recorded token is never granted again"
         );
-        self.expect(
-            release(&other),
+        self.expect_reply(
+            release_request(&other),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
         .await;
     }
 
-    async fn gives_back_only_what_is_free(&self) {
+    async fn heals_only_free_keys(&self) {
         let keys = fresh_keys(&["a", "b"]);
         let second: Arc<[String]> = Arc::from([keys[1].clone()]);
-        let (healed, other) = (claim(&keys), claim(&second));
+        let (healed, other) = (new_writer_claim(&keys), new_writer_claim(&second));
         let token = token_above(FUTURE_TOKEN, 5_000);
         let heal = Request::Heal {
             claim: Arc::clone(&healed),
@@ -574,32 +576,36 @@ impl Suite {
         };
         self.expect_granted(&other, TTL, "a free key is granted")
             .await;
-        self.expect(
+        self.expect_reply(
             heal.clone(),
             Reply::NotHeld,
             "a key in the way stops a heal",
         )
         .await;
-        self.expect(
-            extend(&healed, TTL),
+        self.expect_reply(
+            extend_request(&healed, TTL),
             Reply::NotHeld,
             "a stopped heal sets none of its keys",
         )
         .await;
-        self.expect(
-            release(&other),
+        self.expect_reply(
+            release_request(&other),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
         .await;
-        self.expect(heal.clone(), Reply::Done, "a heal restores free keys")
+        self.expect_reply(heal.clone(), Reply::Done, "a heal restores free keys")
             .await;
-        self.expect(heal, Reply::Done, "a second heal changes nothing")
+        self.expect_reply(heal, Reply::Done, "a second heal changes nothing")
             .await;
-        self.expect(extend(&healed, TTL), Reply::Done, "healed keys are held")
-            .await;
-        self.expect(
-            release(&healed),
+        self.expect_reply(
+            extend_request(&healed, TTL),
+            Reply::Done,
+            "healed keys are held",
+        )
+        .await;
+        self.expect_reply(
+            release_request(&healed),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
@@ -612,15 +618,15 @@ impl Suite {
             token_above(token, 1),
             "a heal records the lease's token"
         );
-        self.expect(
-            release(&other),
+        self.expect_reply(
+            release_request(&other),
             Reply::Released { listeners: 0 },
             "the holder releases",
         )
         .await;
     }
 
-    async fn tells_what_it_is(&self) {
+    async fn reports_run_id_and_role(&self) {
         match self.ask(Request::Info { max_ttl: None }).await {
             Ok(Reply::Info(Some(info))) => {
                 assert_ne!(
@@ -639,9 +645,9 @@ impl Suite {
     async fn keeps_the_order_of_requests(&self) {
         let keys = fresh_keys(&["a"]);
         for _ in 0..100 {
-            let claim = claim(&keys);
-            let granted = ask(&*self.node, acquire(&claim, TTL));
-            let released = ask(&*self.node, release(&claim));
+            let claim = new_writer_claim(&keys);
+            let granted = ask(&*self.node, acquire_request(&claim, TTL));
+            let released = ask(&*self.node, release_request(&claim));
             let granted = Self::with_timeout(granted).await;
             assert!(
                 matches!(granted, Ok(Reply::Granted { .. })),
@@ -659,17 +665,17 @@ impl Suite {
     /// Dropping a future cancels neither its request nor the release that follows it.
     async fn applies_abandoned_requests(&self) {
         let keys = fresh_keys(&["a"]);
-        let kept = claim(&keys);
-        drop(ask(&*self.node, acquire(&kept, TTL)));
-        self.expect(
-            extend(&kept, TTL),
+        let kept = new_writer_claim(&keys);
+        drop(ask(&*self.node, acquire_request(&kept, TTL)));
+        self.expect_reply(
+            extend_request(&kept, TTL),
             Reply::Done,
             "an abandoned acquire counts",
         )
         .await;
-        drop(ask(&*self.node, release(&kept)));
-        self.expect(
-            extend(&kept, TTL),
+        drop(ask(&*self.node, release_request(&kept)));
+        self.expect_reply(
+            extend_request(&kept, TTL),
             Reply::NotHeld,
             "an abandoned release counts",
         )
@@ -678,7 +684,7 @@ impl Suite {
 
     async fn lets_keys_expire(&self) {
         let keys = fresh_keys(&["a"]);
-        let (first, second) = (claim(&keys), claim(&keys));
+        let (first, second) = (new_writer_claim(&keys), new_writer_claim(&keys));
         let ttl = Duration::from_millis(40);
         let start = Instant::now();
         self.expect_granted(&first, ttl, "a free key is granted")
@@ -690,22 +696,22 @@ impl Suite {
             );
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        self.expect(
-            extend(&first, TTL),
+        self.expect_reply(
+            extend_request(&first, TTL),
             Reply::NotHeld,
             "an expired key is not revived",
         )
         .await;
         self.expect_granted(&second, TTL, "an expired key is free")
             .await;
-        self.expect(
-            release(&first),
+        self.expect_reply(
+            release_request(&first),
             Reply::NotHeld,
             "the old holder of an expired key cannot release it",
         )
         .await;
-        self.expect(
-            release(&second),
+        self.expect_reply(
+            release_request(&second),
             Reply::Released { listeners: 0 },
             "the new holder of an expired key can release it",
         )

@@ -58,12 +58,12 @@ impl FencingToken {
     }
 
     /// Adds `by` to the token. Returns `None` if the result would exceed [`MAX_TOKEN`].
-    pub(crate) fn above(self, by: u64) -> Option<Self> {
+    pub(crate) fn checked_add(self, by: u64) -> Option<Self> {
         Self::new(self.0.saturating_add(by))
     }
 
     /// Subtracts `by` from the token, stopping at zero.
-    pub(crate) fn below(self, by: u64) -> Self {
+    pub(crate) fn saturating_sub(self, by: u64) -> Self {
         Self(self.0.saturating_sub(by))
     }
 }
@@ -115,7 +115,7 @@ pub fn granted_token(
     span: u32,
 ) -> Option<FencingToken> {
     match counter {
-        Some(counter) => Some(counter.above(span.into())?.max(proposal)),
+        Some(counter) => Some(counter.checked_add(span.into())?.max(proposal)),
         None => Some(proposal),
     }
 }
@@ -175,7 +175,7 @@ pub(crate) struct TokenRange {
 
 impl TokenRange {
     /// How many tokens to reserve.
-    pub(crate) fn size(has_followers: bool) -> u32 {
+    pub(crate) fn size_to_reserve(has_followers: bool) -> u32 {
         if has_followers {
             RESERVED_TOKEN_COUNT
         } else {
@@ -197,13 +197,17 @@ impl TokenRange {
 
     /// Returns the token that follows `token`, or `None` if the range is used up or its hand-over
     /// window has closed.
-    pub(crate) fn next(&self, token: FencingToken, now: Moment) -> Option<FencingToken> {
-        let next = token.above(u64::from(!planted("hand-over-repeats-token")))?;
-        (next <= self.top && self.is_open(now)).then_some(next)
+    pub(crate) fn next_handover_token(
+        &self,
+        token: FencingToken,
+        now: Moment,
+    ) -> Option<FencingToken> {
+        let next = token.checked_add(u64::from(!planted("hand-over-repeats-token")))?;
+        (next <= self.top && self.is_handover_window_open(now)).then_some(next)
     }
 
     /// Whether other tasks in this process may still take over or share the lock.
-    pub(crate) fn is_open(&self, now: Moment) -> bool {
+    pub(crate) fn is_handover_window_open(&self, now: Moment) -> bool {
         now < self.until
     }
 }
@@ -264,9 +268,9 @@ mod tests {
     fn a_reserved_token_range_yields_no_token_past_its_end() {
         let now = Clock::System.now();
         let range = TokenRange::new(token(10), now, false);
-        assert_eq!(range.next(token(8), now), Some(token(9)));
-        assert_eq!(range.next(token(9), now), Some(token(10)));
-        assert_eq!(range.next(token(10), now), None);
+        assert_eq!(range.next_handover_token(token(8), now), Some(token(9)));
+        assert_eq!(range.next_handover_token(token(9), now), Some(token(10)));
+        assert_eq!(range.next_handover_token(token(10), now), None);
     }
 
     #[test]
@@ -279,10 +283,10 @@ mod tests {
             let range = TokenRange::new(token(10), now, is_contended);
             assert!(
                 range
-                    .next(token(1), now.after(limit - Duration::from_nanos(1)))
+                    .next_handover_token(token(1), now.after(limit - Duration::from_nanos(1)))
                     .is_some()
             );
-            assert_eq!(range.next(token(1), now.after(limit)), None);
+            assert_eq!(range.next_handover_token(token(1), now.after(limit)), None);
         }
         assert!(CONTENDED_HANDOVER_WINDOW < UNCONTENDED_HANDOVER_WINDOW);
     }

@@ -28,7 +28,11 @@ pub(crate) struct Predecessor {
 impl Predecessor {
     /// Returns the token for a task that asks with `options`. A writer gets the next token, and a
     /// reader gets the same one. Returns `None` if the task has to ask the nodes.
-    pub(crate) fn token_for(&self, options: &LockOptions, now: Moment) -> Option<FencingToken> {
+    pub(crate) fn token_for_successor(
+        &self,
+        options: &LockOptions,
+        now: Moment,
+    ) -> Option<FencingToken> {
         // Do not pass the lease on if it began with half of its ttl or less and was never extended.
         // The next task would have to extend so short a lease before using it. No extension has
         // succeeded so far, so that one would most likely fail.
@@ -42,9 +46,12 @@ impl Predecessor {
         if is_stuck || !fits || changes_owner || now >= self.deadline {
             return None;
         }
-        let shared = (self.range.is_open(now) && self.at_least.is_zero()).then_some(self.token);
+        let shared = (self.range.is_handover_window_open(now) && self.at_least.is_zero())
+            .then_some(self.token);
         let token = match (self.access, options.access) {
-            (Access::Exclusive, Access::Exclusive) => self.range.next(self.token, now),
+            (Access::Exclusive, Access::Exclusive) => {
+                self.range.next_handover_token(self.token, now)
+            }
             (Access::Shared, Access::Shared) => shared,
             (Access::Shared, Access::Exclusive) if planted("readers-hand-over") => shared,
             _ => None,
@@ -86,7 +93,7 @@ mod tests {
             (Access::Shared, Access::Exclusive, None),
         ] {
             let (predecessor, options) = pair(held, wanted, now);
-            let token = predecessor.token_for(&options, now);
+            let token = predecessor.token_for_successor(&options, now);
             assert_eq!(
                 token.map(FencingToken::get),
                 expected,
@@ -110,7 +117,7 @@ mod tests {
         for change in changes {
             let (mut predecessor, mut options) = pair(Access::Exclusive, Access::Exclusive, now);
             change(&mut predecessor, &mut options, now);
-            let token = predecessor.token_for(&options, now);
+            let token = predecessor.token_for_successor(&options, now);
             assert_eq!(token, None, "{predecessor:?} {options:?}");
         }
     }

@@ -6,7 +6,7 @@ use crate::protocol::restart::RestartGuard;
 
 /// The fixed part of the drift allowance. Redis expires keys with millisecond resolution, which can
 /// cost a millisecond at each end of the lease.
-const MIN_DRIFT: Duration = Duration::from_millis(2);
+const FIXED_DRIFT_ALLOWANCE: Duration = Duration::from_millis(2);
 
 /// How long a fencing counter lives after its last use by default, on a node that keeps long
 /// counters. No lease may outlive its counter.
@@ -138,7 +138,7 @@ impl Limits {
                 max_ttl: self.max_ttl,
             });
         }
-        let drift = self.drift(ttl);
+        let drift = self.drift_allowance(ttl);
         if ttl <= drift {
             Err(TtlProblem::NotAboveDrift { drift })
         } else {
@@ -170,7 +170,7 @@ impl Limits {
     /// if nothing is left.
     pub(crate) fn validity(&self, ttl: Duration, elapsed: Duration) -> Option<Duration> {
         ttl.checked_sub(elapsed)?
-            .checked_sub(self.drift(ttl))
+            .checked_sub(self.drift_allowance(ttl))
             .filter(|left| !left.is_zero())
     }
 
@@ -199,7 +199,7 @@ impl Limits {
             // counts its uptime in whole seconds and may be that much younger than it says.
             RestartGuard::MaxTtl => {
                 let longest = self.max_ttl.max(others_max_ttl).max(SECOND);
-                Some(longest + self.drift(longest) + SECOND)
+                Some(longest + self.drift_allowance(longest) + SECOND)
             }
             RestartGuard::For(period) => Some(period),
             RestartGuard::Off => None,
@@ -208,8 +208,8 @@ impl Limits {
 
     /// Returns the clock drift allowed during a lease: `ttl × factor + 2 ms`, as on the Redlock
     /// page (<https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/>).
-    fn drift(&self, ttl: Duration) -> Duration {
-        ttl.mul_f64(self.drift_factor) + MIN_DRIFT
+    fn drift_allowance(&self, ttl: Duration) -> Duration {
+        ttl.mul_f64(self.drift_factor) + FIXED_DRIFT_ALLOWANCE
     }
 }
 
@@ -255,9 +255,9 @@ mod tests {
     #[test]
     fn a_ttl_must_be_above_the_drift() {
         let limits = limits(0.0);
-        assert!(limits.check_ttl(MIN_DRIFT).is_err());
-        assert_eq!(limits.validity(MIN_DRIFT, Duration::ZERO), None);
-        assert_eq!(limits.check_ttl(MIN_DRIFT + NANOSECOND), Ok(()));
+        assert!(limits.check_ttl(FIXED_DRIFT_ALLOWANCE).is_err());
+        assert_eq!(limits.validity(FIXED_DRIFT_ALLOWANCE, Duration::ZERO), None);
+        assert_eq!(limits.check_ttl(FIXED_DRIFT_ALLOWANCE + NANOSECOND), Ok(()));
     }
 
     #[test]
@@ -295,7 +295,7 @@ mod tests {
         let mut limits = limits(0.0);
         limits.max_ttl = SECOND / 10;
         let guard = limits.restart_guard_period(RestartGuard::MaxTtl, Duration::ZERO);
-        assert_eq!(guard, Some(2 * SECOND + MIN_DRIFT));
+        assert_eq!(guard, Some(2 * SECOND + FIXED_DRIFT_ALLOWANCE));
     }
 
     proptest! {

@@ -25,7 +25,7 @@ impl RenewalPace {
             Self::Usual => ttl / 3,
             Self::Fast => ttl / 16,
         };
-        rng.between(longest * 3 / 4, longest)
+        rng.duration_between(longest * 3 / 4, longest)
     }
 }
 

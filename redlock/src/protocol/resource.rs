@@ -15,7 +15,7 @@ use crate::protocol::limits::DEFAULT_REMEMBER_TOKENS;
 
 pub(crate) const MAX_NAME_BYTES: usize = 1024;
 /// How many bytes of a name a message shows before truncating it.
-const MAX_SHOWN_BYTES: usize = 64;
+const MAX_NAME_BYTES_IN_MESSAGES: usize = 64;
 /// The number of keys is limited because a single script touches them all, and the node serves no
 /// other client while it runs.
 pub(crate) const MAX_KEYS_PER_RESOURCE: usize = 1024;
@@ -90,7 +90,7 @@ impl Resource {
     }
 
     /// Recovers the resource from its lock `keys` by stripping a prefix of `prefix_len` bytes.
-    pub(crate) fn of_keys(keys: &[String], prefix_len: usize) -> Self {
+    pub(crate) fn from_prefixed_keys(keys: &[String], prefix_len: usize) -> Self {
         Self::new(
             keys.iter()
                 .map(|key| key[prefix_len..].to_owned())
@@ -104,9 +104,9 @@ impl Resource {
     }
 
     /// Validates the names, and returns their lock keys, each with `prefix` prepended.
-    pub(crate) fn keys(&self, prefix: &str) -> Result<Arc<[String]>, InvalidName> {
+    pub(crate) fn validated_lock_keys(&self, prefix: &str) -> Result<Arc<[String]>, InvalidName> {
         let reject = |name: &str, reason: String| InvalidName {
-            name: shorten(name),
+            name: truncate_for_message(name),
             reason,
         };
         if self.names.is_empty() {
@@ -140,8 +140,8 @@ impl Resource {
     /// Formats the names for errors and logs.
     pub(crate) fn label(&self) -> Cow<'_, str> {
         match &*self.names {
-            [name] if name.len() <= MAX_SHOWN_BYTES => name.into(),
-            names => shorten(&names.join(", ")).into(),
+            [name] if name.len() <= MAX_NAME_BYTES_IN_MESSAGES => name.into(),
+            names => truncate_for_message(&names.join(", ")).into(),
         }
     }
 }
@@ -254,7 +254,7 @@ impl Claim {
     pub fn shared(self) -> Self {
         // Replace line breaks in the value, because the lock key stores its readers as lines.
         Self {
-            marks: marks(&self.keys),
+            marks: waiting_writer_keys(&self.keys),
             value: self.value.replace('\n', " ").into(),
             ..self
         }
@@ -300,7 +300,7 @@ impl Claim {
 }
 
 /// The keys that a writer sets while it waits for the readers of `keys`.
-pub(crate) fn marks<T: FromIterator<String>>(keys: &[String]) -> T {
+pub(crate) fn waiting_writer_keys<T: FromIterator<String>>(keys: &[String]) -> T {
     keys.iter()
         .map(|key| companion_key("wanted", key))
         .collect()
@@ -316,12 +316,12 @@ pub(crate) fn holder_id(value: &[u8]) -> &[u8] {
 }
 
 /// The length of the random part of a value.
-const RANDOM_PART_LEN: usize = 27;
+const VALUE_RANDOM_PART_LEN: usize = 27;
 
 /// Builds the value for one attempt: the readable owner, a colon, and 20 random bytes in base64.
 /// With a short owner, this fits in the 44 bytes that Redis stores in a single allocation.
 pub(crate) fn new_lock_value(owner: &str, random: [u8; 20]) -> String {
-    let mut value = vec![b':'; owner.len() + 1 + RANDOM_PART_LEN];
+    let mut value = vec![b':'; owner.len() + 1 + VALUE_RANDOM_PART_LEN];
     value[..owner.len()].copy_from_slice(owner.as_bytes());
     let encoded = URL_SAFE_NO_PAD.encode_slice(random, &mut value[owner.len() + 1..]);
     encoded.expect("20 bytes have 27 characters in base64");
@@ -349,7 +349,7 @@ pub(crate) fn default_owner() -> String {
 /// message.
 pub(crate) fn format_owner_if_invalid(owner: &str) -> Option<String> {
     let is_valid = owner.len() <= 128 && is_printable(owner);
-    (!is_valid).then(|| shorten(owner).escape_debug().to_string())
+    (!is_valid).then(|| truncate_for_message(owner).escape_debug().to_string())
 }
 
 fn is_printable(text: &str) -> bool {
@@ -358,8 +358,8 @@ fn is_printable(text: &str) -> bool {
 
 /// Returns the owner in a lock's `value`, or the whole value if another kind of client has set it.
 pub(crate) fn owner_of(value: &[u8]) -> String {
-    let Some(owner) = owner_part(value) else {
-        return shorten_with_length(&value.escape_ascii().to_string(), value.len());
+    let Some(owner) = strip_random_suffix(value) else {
+        return truncate_with_reported_length(&value.escape_ascii().to_string(), value.len());
     };
     let owner = owner
         .strip_prefix(SHARED_PREFIX_ESCAPE.as_bytes())
@@ -382,15 +382,15 @@ pub fn holder_in_words(owner: &str) -> &str {
 
 /// Whether a lock's `value` has the form of [`new_lock_value`].
 pub(crate) fn is_from_this_crate(value: &[u8]) -> bool {
-    owner_part(value).is_some()
+    strip_random_suffix(value).is_some()
 }
 
 /// Strips the random suffix from `value`. Returns `None` if the value is not in this crate's
 /// format.
-fn owner_part(value: &[u8]) -> Option<&[u8]> {
+fn strip_random_suffix(value: &[u8]) -> Option<&[u8]> {
     let own = value
         .len()
-        .checked_sub(RANDOM_PART_LEN + 1)
+        .checked_sub(VALUE_RANDOM_PART_LEN + 1)
         .and_then(|end| Some((value.get(..end)?, value.get(end..)?)));
     let is_random = |text: &[u8]| {
         text.iter()
@@ -402,18 +402,19 @@ fn owner_part(value: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// Truncates a long name to [`MAX_SHOWN_BYTES`] for use in messages, and appends its full length.
-pub(crate) fn shorten(name: &str) -> String {
-    shorten_with_length(name, name.len())
+/// Truncates a long name to [`MAX_NAME_BYTES_IN_MESSAGES`] for use in messages, and appends its
+/// full length.
+pub(crate) fn truncate_for_message(name: &str) -> String {
+    truncate_with_reported_length(name, name.len())
 }
 
-/// Like [`shorten`], but reports `length` as the full length, because `name` may be an escaped form
-/// of the value.
-fn shorten_with_length(name: &str, length: usize) -> String {
-    if name.len() <= MAX_SHOWN_BYTES {
+/// Like [`truncate_for_message`], but reports `length` as the full length, because `name` may be an
+/// escaped form of the value.
+fn truncate_with_reported_length(name: &str, length: usize) -> String {
+    if name.len() <= MAX_NAME_BYTES_IN_MESSAGES {
         return name.to_owned();
     }
-    let cut = (0..=MAX_SHOWN_BYTES)
+    let cut = (0..=MAX_NAME_BYTES_IN_MESSAGES)
         .rev()
         .find(|&at| name.is_char_boundary(at))
         .unwrap_or(0);
@@ -425,13 +426,17 @@ mod tests {
     use super::*;
 
     fn rejection(resource: impl Into<Resource>, prefix: &str) -> String {
-        resource.into().keys(prefix).unwrap_err().reason
+        resource
+            .into()
+            .validated_lock_keys(prefix)
+            .unwrap_err()
+            .reason
     }
 
     #[test]
     fn lock_name_lists_with_the_same_concatenation_get_different_keys() {
-        let one = Resource::from(["ab", "c"]).keys("").unwrap();
-        let other = Resource::from(["a", "bc"]).keys("").unwrap();
+        let one = Resource::from(["ab", "c"]).validated_lock_keys("").unwrap();
+        let other = Resource::from(["a", "bc"]).validated_lock_keys("").unwrap();
         assert_ne!(one, other);
     }
 
@@ -439,7 +444,7 @@ mod tests {
     fn an_oversized_lock_name_is_rejected_and_truncated_for_display() {
         let message = rejection("é".repeat(5 << 20), "");
         assert!(message.contains("10485760 bytes"), "{message}");
-        assert!(shorten(&"é".repeat(5 << 20)).len() < 100);
+        assert!(truncate_for_message(&"é".repeat(5 << 20)).len() < 100);
         let label = Resource::from("€".repeat(22)).to_string();
         assert_eq!(label, format!("{}… (66 bytes)", "€".repeat(21)));
     }
@@ -447,9 +452,13 @@ mod tests {
     #[test]
     fn a_resource_has_at_most_1024_names_of_at_most_1024_bytes() {
         let names = |count: u32| Resource::from_iter((0..count).map(|name| name.to_string()));
-        assert!(names(1024).keys("").is_ok());
+        assert!(names(1024).validated_lock_keys("").is_ok());
         assert!(rejection(names(1025), "").contains("1025 names"));
-        assert!(Resource::from("x".repeat(1024)).keys("prefix:").is_ok());
+        assert!(
+            Resource::from("x".repeat(1024))
+                .validated_lock_keys("prefix:")
+                .is_ok()
+        );
         assert!(rejection("x".repeat(1025), "").contains("1025 bytes"));
     }
 
@@ -471,9 +480,13 @@ mod tests {
                 rejection(own, "redlock:").contains("fencing tokens"),
                 "{own}"
             );
-            assert!(Resource::from(own).keys("").is_ok(), "{own}");
+            assert!(Resource::from(own).validated_lock_keys("").is_ok(), "{own}");
         }
-        assert!(Resource::from("max_ttl_of_orders").keys("redlock:").is_ok());
+        assert!(
+            Resource::from("max_ttl_of_orders")
+                .validated_lock_keys("redlock:")
+                .is_ok()
+        );
     }
 
     #[test]

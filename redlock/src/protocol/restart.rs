@@ -43,7 +43,7 @@ pub(crate) struct StartReport {
 impl StartReport {
     /// Returns a lower bound on the server's uptime. If the server reports no uptime, a restart
     /// cannot be detected, so it is treated as having always been up.
-    fn min_uptime(&self) -> Duration {
+    fn uptime_lower_bound(&self) -> Duration {
         let Some(seconds) = self.uptime else {
             return Duration::MAX;
         };
@@ -121,7 +121,7 @@ impl RestartGuardState {
         now: Moment,
     ) {
         let up_for = if self.server.is_none() {
-            start.min_uptime()
+            start.uptime_lower_bound()
         } else {
             Duration::ZERO
         };

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use super::pauses::poll_interval;
+use super::pauses::max_waiter_poll_interval;
 use crate::clock::Moment;
 use crate::failpoint::planted;
 use crate::rng::Rng;
 use crate::round::tie::Tie;
 
 /// Longest pause between attempts without release notices.
-const MAX_PAUSE: Duration = Duration::from_millis(100);
+const MAX_UNSUBSCRIBED_PAUSE: Duration = Duration::from_millis(100);
 /// Longest pause while a quorum of nodes sends release notices. The task still polls, because
 /// other Redlock clients do not publish their releases.
 const MAX_SUBSCRIBED_PAUSE: Duration = Duration::from_secs(1);
@@ -64,7 +64,7 @@ impl Default for Backoff {
 
 impl Backoff {
     /// Returns how long to pause after an attempt that failed with these `retry_hints`.
-    pub(super) fn pause_after(
+    pub(super) fn pause_after_failed_attempt(
         &mut self,
         retry_hints: RetryHints,
         notices: NoticeStatus,
@@ -73,9 +73,9 @@ impl Backoff {
     ) -> Duration {
         if let Some(tie) = retry_hints.tie {
             if planted("ties-in-step") {
-                return rng.between(MIN_PAUSE, 3 * MIN_PAUSE);
+                return rng.duration_between(MIN_PAUSE, 3 * MIN_PAUSE);
             }
-            let pause = tie.pause(self.ties, rng);
+            let pause = tie.pause_before_retry(self.ties, rng);
             *self = Self {
                 ties: self.ties.saturating_add(1),
                 ..Self::default()
@@ -86,7 +86,7 @@ impl Backoff {
         if retry_hints.expects_notice && matches!(notices, NoticeStatus::Subscribed) {
             // Skip the short pauses. A release notice will wake the task, so quick polls would only
             // load the nodes.
-            self.max_pause = self.max_pause.max(MAX_PAUSE);
+            self.max_pause = self.max_pause.max(MAX_UNSUBSCRIBED_PAUSE);
         }
         self.record_holder(retry_hints.holder, now);
         self.next_pause(retry_hints.free_in, notices, now, rng)
@@ -110,11 +110,13 @@ impl Backoff {
     ) -> Duration {
         let longest = match (notices, &self.holder) {
             (NoticeStatus::Subscribed, _) => MAX_SUBSCRIBED_PAUSE,
-            (NoticeStatus::Missing, Some((_, since))) => poll_interval(now.since(*since)),
-            (NoticeStatus::Missing | NoticeStatus::Expected, _) => MAX_PAUSE,
+            (NoticeStatus::Missing, Some((_, since))) => {
+                max_waiter_poll_interval(now.since(*since))
+            }
+            (NoticeStatus::Missing | NoticeStatus::Expected, _) => MAX_UNSUBSCRIBED_PAUSE,
         };
         self.max_pause = (self.max_pause * 3).min(longest);
-        let pause = rng.between(self.max_pause / 2, self.max_pause);
+        let pause = rng.duration_between(self.max_pause / 2, self.max_pause);
         free_in.map_or(pause, |free_in| {
             pause.min(free_in.saturating_add(MIN_PAUSE))
         })
@@ -130,7 +132,7 @@ mod tests {
     fn retry_backoff_grows_with_jitter_and_stays_within_its_bounds() {
         let now = Clock::System.now();
         for (notices, longest) in [
-            (NoticeStatus::Expected, MAX_PAUSE),
+            (NoticeStatus::Expected, MAX_UNSUBSCRIBED_PAUSE),
             (NoticeStatus::Subscribed, MAX_SUBSCRIBED_PAUSE),
         ] {
             let mut backoff = Backoff::default();

@@ -17,7 +17,7 @@ use crate::key_cache::KeyCache;
 pub(super) const YIELD_PERIOD: Duration = Duration::from_millis(100);
 /// The longest time that a process allows for another process's turn. If the other process has
 /// stopped waiting, the lock stays unused for this time.
-const MAX_TURN_LENGTH: Duration = Duration::from_millis(200);
+const MAX_OTHER_PROCESS_TURN: Duration = Duration::from_millis(200);
 /// A process that asks again later than this after its release may have missed a release notice.
 const MAX_ABSENCE_WITHOUT_MISSED_NOTICE: Duration = Duration::from_millis(5);
 /// How long a lock counts as contended after another process held it or waited for it.
@@ -37,7 +37,7 @@ struct OtherProcesses {
     /// How many releases by other processes must pass before this process asks again.
     turns: usize,
     /// How long another process's turn may take: 1.5 times this process's last turn, up to
-    /// `MAX_TURN_LENGTH`.
+    /// `MAX_OTHER_PROCESS_TURN`.
     turn_length: Duration,
     /// When this process released the lock. Cleared once it has yielded to the others.
     released_at: Option<Moment>,
@@ -77,7 +77,7 @@ impl Fairness {
             turns => Some(OtherProcesses {
                 seen_at: Some(now),
                 turns,
-                turn_length: (held_for * 3 / 2).min(MAX_TURN_LENGTH),
+                turn_length: (held_for * 3 / 2).min(MAX_OTHER_PROCESS_TURN),
                 released_at: Some(now),
             }),
         });
@@ -103,7 +103,11 @@ impl Fairness {
 
     /// Returns how long to let other processes go first. After each release, only one call can
     /// return `Some`.
-    pub(super) fn take_yield(&self, keys: &[String], now: Moment) -> Option<YieldTimes> {
+    pub(super) fn take_pending_yield_times(
+        &self,
+        keys: &[String],
+        now: Moment,
+    ) -> Option<YieldTimes> {
         let others = self.others.get(keys).filter(|others| others.turns > 0)?;
         let absence = now.since(others.released_at?);
         let left = YIELD_PERIOD
@@ -130,7 +134,12 @@ impl Fairness {
 
     /// Whether other processes might be waiting for the lock on `keys`, which this process has held
     /// for `held_for`.
-    pub(super) fn may_be_wanted(&self, keys: &[String], held_for: Duration, now: Moment) -> bool {
+    pub(super) fn may_be_wanted_by_others(
+        &self,
+        keys: &[String],
+        held_for: Duration,
+        now: Moment,
+    ) -> bool {
         held_for >= CONTENTION_WINDOW || self.is_contended(keys, now)
     }
 

@@ -27,7 +27,7 @@ impl WaitQueue {
         now: Moment,
     ) -> Option<FastPathAttempt<'a>> {
         if self.fairness.other_turn_length(keys).is_some()
-            || self.pauses.remaining(keys, now).is_some()
+            || self.pauses.remaining_pause(keys, now).is_some()
         {
             return None;
         }
@@ -65,7 +65,9 @@ impl Drop for FastPathAttempt<'_> {
                 return None;
             }
             let waiting = queue.waiting.as_ref()?;
-            waiting.first_waiter(self.queue.nodes.clock.now()).cloned()
+            waiting
+                .first_ready_or_oldest_waiter(self.queue.nodes.clock.now())
+                .cloned()
         });
         wake(next);
     }

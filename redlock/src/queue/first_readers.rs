@@ -19,7 +19,7 @@ pub(crate) struct FirstReaders {
 }
 
 /// Other readers wait until this value is dropped.
-pub(crate) struct FirstReader<'a> {
+pub(crate) struct FirstReaderGuard<'a> {
     all: &'a FirstReaders,
     keys: &'a Keys,
 }
@@ -32,12 +32,12 @@ impl FirstReaders {
         &'a self,
         keys: &'a Keys,
         limit: Duration,
-    ) -> Option<FirstReader<'a>> {
+    ) -> Option<FirstReaderGuard<'a>> {
         let mut other = match self.attempts.lock().entry(Arc::clone(keys)) {
             Entry::Occupied(other) => other.get().subscribe(),
             Entry::Vacant(own) => {
                 own.insert(watch::Sender::new(()));
-                return Some(FirstReader { all: self, keys });
+                return Some(FirstReaderGuard { all: self, keys });
             }
         };
         let _ = tokio::time::timeout(limit, other.changed()).await;
@@ -45,7 +45,7 @@ impl FirstReaders {
     }
 }
 
-impl Drop for FirstReader<'_> {
+impl Drop for FirstReaderGuard<'_> {
     fn drop(&mut self) {
         let channel = self.all.attempts.lock().remove(self.keys);
         // Drop the channel outside the mutex, because dropping it wakes other tasks.

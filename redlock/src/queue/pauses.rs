@@ -14,13 +14,13 @@ use crate::key_cache::KeyCache;
 
 /// How long a process may hold a lock through consecutive leases before it must pause.
 const MAX_STREAK_WITHOUT_PAUSE: Duration = Duration::from_millis(100);
-const MIN_POLL_INTERVAL: Duration = Duration::from_millis(8);
-const MAX_POLL_INTERVAL: Duration = Duration::from_millis(100);
+const MIN_WAITER_POLL_INTERVAL: Duration = Duration::from_millis(8);
+const MAX_WAITER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Returns the maximum interval between a waiting process's attempts, given that it has seen the
 /// same holder for `held`.
-pub(super) fn poll_interval(held: Duration) -> Duration {
-    (held / 16).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL)
+pub(super) fn max_waiter_poll_interval(held: Duration) -> Duration {
+    (held / 16).clamp(MIN_WAITER_POLL_INTERVAL, MAX_WAITER_POLL_INTERVAL)
 }
 
 /// This process's latest streak for each lock.
@@ -42,7 +42,7 @@ impl LeaseStreak {
     /// process to notice it.
     fn pause_end(self) -> Moment {
         self.end
-            .after(2 * poll_interval(self.end.since(self.start)))
+            .after(2 * max_waiter_poll_interval(self.end.since(self.start)))
     }
 }
 
@@ -60,7 +60,7 @@ impl FairnessPauses {
     }
 
     /// Returns how long this process must still leave the lock on `keys` to others.
-    pub(super) fn remaining(&self, keys: &[String], now: Moment) -> Option<Duration> {
+    pub(super) fn remaining_pause(&self, keys: &[String], now: Moment) -> Option<Duration> {
         let streak = self.streaks.get(keys)?;
         let left = streak.pause_end().since(now);
         (streak.end.since(streak.start) >= MAX_STREAK_WITHOUT_PAUSE && !left.is_zero())
@@ -79,19 +79,19 @@ mod tests {
         let at = |millis| start.after(Duration::from_millis(millis));
         let (pauses, keys) = (FairnessPauses::default(), ["job".to_owned()]);
         pauses.record_release(&keys, at(0), at(60));
-        assert_eq!(pauses.remaining(&keys, at(60)), None);
+        assert_eq!(pauses.remaining_pause(&keys, at(60)), None);
         pauses.record_release(&keys, at(61), at(120));
         assert_eq!(
-            pauses.remaining(&keys, at(120)),
-            Some(2 * MIN_POLL_INTERVAL)
+            pauses.remaining_pause(&keys, at(120)),
+            Some(2 * MIN_WAITER_POLL_INTERVAL)
         );
-        assert_eq!(pauses.remaining(&keys, at(136)), None);
+        assert_eq!(pauses.remaining_pause(&keys, at(136)), None);
         pauses.record_release(&keys, at(136), at(140));
-        assert_eq!(pauses.remaining(&keys, at(140)), None, "a new streak");
+        assert_eq!(pauses.remaining_pause(&keys, at(140)), None, "a new streak");
         pauses.record_release(&keys, at(200), at(60_000));
         assert_eq!(
-            pauses.remaining(&keys, at(60_000)),
-            Some(2 * MAX_POLL_INTERVAL)
+            pauses.remaining_pause(&keys, at(60_000)),
+            Some(2 * MAX_WAITER_POLL_INTERVAL)
         );
     }
 }

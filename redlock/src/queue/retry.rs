@@ -34,7 +34,7 @@ pub(super) enum ExpectedLockState {
 impl RetrySchedule {
     /// Returns when the next attempt is due, or `None` if the lock seems to be free. `None` sorts
     /// before any time.
-    pub(super) fn due_at(&self) -> Option<Moment> {
+    pub(super) fn next_attempt_due_at(&self) -> Option<Moment> {
         match self.expected {
             ExpectedLockState::Free => None,
             ExpectedLockState::Asked(at)
@@ -61,7 +61,7 @@ impl RetrySchedule {
 
     /// Makes an attempt due now, because this process is next. Either another process has released
     /// the name, or the subscription has just begun and may have missed a release.
-    pub(super) fn on_own_turn(&mut self, is_release: bool, now: Moment) {
+    pub(super) fn make_due_for_own_turn(&mut self, is_release: bool, now: Moment) {
         if is_release {
             self.expected = ExpectedLockState::Free;
         } else if matches!(
@@ -84,7 +84,7 @@ impl RetrySchedule {
     /// Schedules a poll for a `lock_any` task after a release, when it is another process's turn.
     /// That process may have acquired a different name in the meantime, which would leave this one
     /// free.
-    pub(super) fn on_other_turn(&mut self, now: Moment) {
+    pub(super) fn schedule_lock_any_poll(&mut self, now: Moment) {
         self.expected = ExpectedLockState::Taken(now.after(YIELD_PERIOD));
     }
 }

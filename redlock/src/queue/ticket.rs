@@ -74,10 +74,10 @@ impl Waiter {
 
     /// Whether the task can use a turn: its future is polled, and it is not about to get another
     /// name.
-    pub(super) fn is_ready(&self, now: Moment) -> bool {
+    pub(super) fn can_use_turn(&self, now: Moment) -> bool {
         let is_busy =
             || self.can_be_overtaken.load(Ordering::Relaxed) || self.lease.lock().is_some();
-        self.is_polled(now) && !(self.has_alternatives && is_busy())
+        self.is_future_still_polled(now) && !(self.has_alternatives && is_busy())
     }
 
     pub(super) fn is_reader(&self) -> bool {
@@ -85,7 +85,7 @@ impl Waiter {
     }
 
     /// Whether the task's future seems to be polled: its next check is not overdue.
-    pub(super) fn is_polled(&self, now: Moment) -> bool {
+    pub(super) fn is_future_still_polled(&self, now: Moment) -> bool {
         now < self.next_check_by.lock().after(TURN_CHECK_GRACE_PERIOD)
     }
 }
@@ -151,7 +151,7 @@ impl<'a> Ticket<'a> {
                 return AskDecision::Wait(pause);
             }
             let waiting = queue.waiting.get_or_insert_default();
-            match waiting.retry.due_at() {
+            match waiting.retry.next_attempt_due_at() {
                 Some(at) if at > now && attempts_left == AttemptsLeft::Many => {
                     AskDecision::Wait(at.since(now))
                 }
@@ -176,7 +176,7 @@ impl<'a> Ticket<'a> {
             return Some(TURN_CHECK_INTERVAL);
         }
         let is_behind = waiting
-            .first_waiter(now)
+            .first_ready_or_oldest_waiter(now)
             .is_some_and(|first| !Arc::ptr_eq(first, &self.waiter));
         // A task whose time limit has passed before its first attempt still gets that one attempt.
         // If it is a reader, let it pass the readers ahead of it, because readers do not exclude
@@ -193,7 +193,7 @@ impl<'a> Ticket<'a> {
             .holder
             .as_ref()
             .filter(|lease| !lease.claim().is_shared());
-        if let Some(left) = writer.and_then(|lease| lease.remaining(now)) {
+        if let Some(left) = writer.and_then(|lease| lease.remaining_validity(now)) {
             return Some(left.min(TURN_CHECK_INTERVAL));
         }
         // Wait for the response to this process's last release, which says whether other processes
@@ -202,7 +202,7 @@ impl<'a> Ticket<'a> {
         let since = waiting.releasing_since?;
         let fairness = &self.queue.fairness;
         let may_be_wanted = self.waiter.has_alternatives
-            || fairness.may_be_wanted(self.keys, waiting.held_for, now);
+            || fairness.may_be_wanted_by_others(self.keys, waiting.held_for, now);
         if !may_be_wanted || attempts_left == AttemptsLeft::One {
             return None;
         }
@@ -214,19 +214,19 @@ impl<'a> Ticket<'a> {
     /// Returns how long this task must pause so that other processes go first, and postpones its
     /// next attempt by that time. Returns `None` if the task may ask now.
     pub(super) fn yield_to_other_processes(&self, now: Moment) -> Option<Duration> {
-        let pause = match self.queue.fairness.take_yield(self.keys, now) {
+        let pause = match self.queue.fairness.take_pending_yield_times(self.keys, now) {
             Some(YieldTimes { left, turn_length }) => {
                 // Other processes go first. Subscribe to release notices, because this process
                 // counts their releases to know when its own turn has come.
                 self.subscribe();
-                let pause = self.queue.nodes.rng.between(left / 2, left);
+                let pause = self.queue.nodes.rng.duration_between(left / 2, left);
                 // `turn_length` is how long another process is expected to hold the lock. A task of
                 // `lock_any` does not wait that long, because the other processes often take a
                 // different name and leave this one free.
                 let turn_length = turn_length.filter(|_| !self.waiter.has_alternatives);
                 pause.max(turn_length.unwrap_or_default())
             }
-            None => self.queue.pauses.remaining(self.keys, now)?,
+            None => self.queue.pauses.remaining_pause(self.keys, now)?,
         };
         self.set_expected_state(ExpectedLockState::Taken(now.after(pause)));
         Some(pause)
@@ -257,10 +257,11 @@ impl<'a> Ticket<'a> {
             waiting.last_error = Some(error.clone());
             let rng = &self.queue.nodes.rng;
             let is_tie = retry_hints.tie.is_some();
-            let pause = waiting
-                .retry
-                .backoff
-                .pause_after(retry_hints, notices, now, rng);
+            let pause =
+                waiting
+                    .retry
+                    .backoff
+                    .pause_after_failed_attempt(retry_hints, notices, now, rng);
             if is_tie {
                 waiting.retry.schedule_after_tie(now.after(pause));
             } else {
@@ -270,11 +271,11 @@ impl<'a> Ticket<'a> {
     }
 
     /// Wakes the task whose turn it is, unless this process holds the resource.
-    pub(super) fn wake_first(&self) {
+    pub(super) fn wake_first_unless_held_locally(&self) {
         let now = self.now();
         wake(self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.as_ref().filter(|_| queue.holder.is_none())?;
-            waiting.first_waiter(now).cloned()
+            waiting.first_ready_or_oldest_waiter(now).cloned()
         }));
     }
 
@@ -290,7 +291,7 @@ impl<'a> Ticket<'a> {
             // If a reader has won, wake the next task too. That task shares the lease if it can,
             // and otherwise asks the nodes now.
             let next = waiting
-                .first_waiter(now)
+                .first_ready_or_oldest_waiter(now)
                 .filter(|_| lease.claim().is_shared())
                 .cloned();
             queue.share_with_first_reader(now).or(next)
@@ -316,7 +317,7 @@ impl<'a> Ticket<'a> {
                 Arc::new(move |value: Option<&[u8]>| {
                     queue
                         .upgrade()
-                        .inspect(|queue| queue.on_notice(&keys, node, value));
+                        .inspect(|queue| queue.on_release_notice(&keys, node, value));
                 })
             });
             self.queue.with_queue(self.keys, |queue| {
@@ -329,7 +330,7 @@ impl<'a> Ticket<'a> {
     fn notice_status(&self) -> NoticeStatus {
         if !self.queue.nodes.quorum_publishes_releases() {
             NoticeStatus::Missing
-        } else if self.is_subscribed() {
+        } else if self.is_subscribed_on_quorum() {
             NoticeStatus::Subscribed
         } else {
             NoticeStatus::Expected
@@ -337,7 +338,7 @@ impl<'a> Ticket<'a> {
     }
 
     /// Whether a quorum of nodes sends release notices.
-    fn is_subscribed(&self) -> bool {
+    fn is_subscribed_on_quorum(&self) -> bool {
         let quorum = self.queue.nodes.quorum();
         self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.as_ref();
@@ -356,7 +357,7 @@ impl<'a> Ticket<'a> {
             let held = queue
                 .holder
                 .as_ref()
-                .and_then(|lease| Some((lease, lease.remaining(now)?)));
+                .and_then(|lease| Some((lease, lease.remaining_validity(now)?)));
             let last_error = queue
                 .waiting
                 .as_ref()
@@ -391,7 +392,7 @@ impl<'a> Ticket<'a> {
             let waiting = queue.waiting.as_mut()?;
             let is_own = |waiter: &Arc<Waiter>| Arc::ptr_eq(waiter, &self.waiter);
             let mut waiters = waiting.waiters.iter();
-            let first = waiters.find(|waiter| is_own(waiter) || waiter.is_ready(now));
+            let first = waiters.find(|waiter| is_own(waiter) || waiter.can_use_turn(now));
             let was_first = first.is_some_and(is_own);
             waiting.remove(&self.waiter);
             if was_first && !self.waiter.has_alternatives {
@@ -400,7 +401,10 @@ impl<'a> Ticket<'a> {
                 // only this writer has held back.
                 waiting.retry = RetrySchedule::default();
             }
-            waiting.first_waiter(now).filter(|_| was_first).cloned()
+            waiting
+                .first_ready_or_oldest_waiter(now)
+                .filter(|_| was_first)
+                .cloned()
         });
         wake(next);
         self.waiter.lease.lock().take()

@@ -104,13 +104,13 @@ impl<'a> Tickets<'a> {
     /// `None` if the time runs out first. The first attempt is made even if no time is left.
     ///
     /// Cancel-safe: a lease that was handed over stays with the tickets.
-    pub(crate) async fn next_turn(&mut self) -> Option<(usize, Turn)> {
+    pub(crate) async fn wait_for_turn(&mut self) -> Option<(usize, Turn)> {
         loop {
             let now = self.now();
             if let Some(handed_over) = self.take_handed_over_lease(now) {
                 return Some(handed_over);
             }
-            let is_over = self.is_wait_over(now);
+            let is_over = self.is_past_deadline(now);
             let attempts_left = match (is_over, self.attempts) {
                 (false, _) => AttemptsLeft::Many,
                 (true, 0) => AttemptsLeft::One,
@@ -148,13 +148,13 @@ impl<'a> Tickets<'a> {
         self.asking = None;
         self.waiter.can_be_overtaken.store(false, Ordering::Relaxed);
         let ticket = &self.tickets[number];
-        if retry_hints.free_in.is_some() && !self.is_wait_over(self.now()) {
+        if retry_hints.free_in.is_some() && !self.is_past_deadline(self.now()) {
             ticket.subscribe();
         }
         ticket.record_failure(error, retry_hints);
         // Wake the first task of the queue. This task may have overtaken it, for example while its
         // future was not polled. The first task then sleeps until this attempt has ended.
-        ticket.wake_first();
+        ticket.wake_first_unless_held_locally();
     }
 
     /// Returns the error that explains why the task did not get the resource at index `number`. The
@@ -169,7 +169,7 @@ impl<'a> Tickets<'a> {
     pub(crate) fn leave(&self) -> Vec<Lease> {
         if let Some(number) = self.asking {
             self.tickets[number].set_expected_state(ExpectedLockState::Free);
-            self.tickets[number].wake_first();
+            self.tickets[number].wake_first_unless_held_locally();
         }
         self.tickets.iter().filter_map(Ticket::leave).collect()
     }
@@ -230,7 +230,7 @@ impl<'a> Tickets<'a> {
                 .tickets
                 .iter()
                 .filter(|other| other.keys != ticket.keys);
-            others.for_each(Ticket::wake_first);
+            others.for_each(Ticket::wake_first_unless_held_locally);
         }
         Turn::Ask {
             has_followers: candidate.has_followers,
@@ -245,7 +245,7 @@ impl<'a> Tickets<'a> {
         let _ = tokio::time::timeout(pause, self.waiter.wake.notified()).await;
     }
 
-    fn is_wait_over(&self, now: Moment) -> bool {
+    fn is_past_deadline(&self, now: Moment) -> bool {
         self.until.is_some_and(|until| until <= now)
     }
 

@@ -16,8 +16,9 @@ use crate::protocol::limits::{CONNECT_GRACE_PERIOD, Limits};
 use crate::protocol::quorum::quorum;
 use crate::rng::Rng;
 
-/// How often [`Nodes::flush_releases`] checks whether the nodes have responded to every release.
-const FLUSH_POLL_INTERVAL: Duration = Duration::from_micros(100);
+/// How often [`Nodes::block_until_releases_delivered`] checks whether the nodes have responded to
+/// every release.
+const RELEASE_FLUSH_POLL_INTERVAL: Duration = Duration::from_micros(100);
 
 /// All nodes of a manager, in a fixed order.
 pub(crate) struct Nodes {
@@ -86,7 +87,7 @@ impl Nodes {
     }
 
     /// Whether a quorum of nodes is connected and votes.
-    pub(crate) fn has_quorum(&self) -> bool {
+    pub(crate) fn has_voting_quorum(&self) -> bool {
         let votes = |status: &NodeStatus| {
             status.connection == ConnectionState::Up && status.ineligible.is_none()
         };
@@ -138,7 +139,7 @@ impl Nodes {
     /// that has fallen behind would spend its time on abandoned attempts, and the new ones would
     /// time out too.
     pub(crate) fn undo_acquire(&self, round: &Arc<Round>, release: &Request) {
-        round.withdraw();
+        round.withdraw_unsent_requests();
         let round = Arc::clone(round);
         self.start_round_if(move |node| round.may_have_set_key(node), release);
     }
@@ -163,16 +164,19 @@ impl Nodes {
             .adaptive_node_timeout(slowest.unwrap_or_default())
     }
 
-    /// Waits like [`wait_adaptively`](Self::wait_adaptively), and returns the responses. Nodes that
-    /// have not responded count as failed.
-    pub(crate) async fn wait(
+    /// Waits like [`wait_with_extendable_limit`](Self::wait_with_extendable_limit), and returns the
+    /// responses. Nodes that have not responded count as failed.
+    pub(crate) async fn wait_and_snapshot(
         &self,
         round: &Round,
         until: WaitUntil,
         limit: Duration,
         extra: Duration,
     ) -> RoundSnapshot {
-        round.snapshot(self.wait_adaptively(round, until, limit, extra).await)
+        round.snapshot(
+            self.wait_with_extendable_limit(round, until, limit, extra)
+                .await,
+        )
     }
 
     /// Waits up to `limit` for the round to reach `until`, and returns the limit that actually
@@ -181,7 +185,7 @@ impl Nodes {
     /// The wait is extended in two cases, both involving a node that has not responded yet. If that
     /// node's timeout has grown beyond `limit`, the longer timeout applies. If the node had to
     /// connect or load its script in the meantime, up to `extra` is added.
-    pub(crate) async fn wait_adaptively(
+    pub(crate) async fn wait_with_extendable_limit(
         &self,
         round: &Round,
         until: WaitUntil,
@@ -284,7 +288,7 @@ impl Nodes {
     /// Blocks for up to the node timeout, until the connected nodes have responded to every
     /// release. With simulated nodes or on the background thread, it returns immediately, because
     /// no response could arrive while it blocked.
-    pub(crate) fn flush_releases(&self) {
+    pub(crate) fn block_until_releases_delivered(&self) {
         if self.clock != Clock::System || background::is_background_thread() {
             return;
         }
@@ -293,7 +297,7 @@ impl Nodes {
             status.connection == ConnectionState::Up && status.undelivered > status.postponed
         };
         while start.elapsed() < self.slowest_node_timeout() && self.statuses().any(is_open) {
-            std::thread::sleep(FLUSH_POLL_INTERVAL);
+            std::thread::sleep(RELEASE_FLUSH_POLL_INTERVAL);
         }
     }
 }

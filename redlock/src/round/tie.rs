@@ -10,7 +10,7 @@ use crate::protocol::resource::{Claim, SHARED_LOCK_PREFIX, holder_id};
 use crate::rng::Rng;
 
 /// How many times a request that does not wait retries after a tie.
-pub(crate) const MAX_TIE_RETRIES: u32 = 4;
+pub(crate) const MAX_TIE_RETRIES_WITHOUT_WAIT: u32 = 4;
 /// The shortest pause. Timers count in milliseconds, so shorter pauses would all end together.
 const MIN_PAUSE: Duration = Duration::from_millis(2);
 const MAX_PAUSE: Duration = Duration::from_secs(1);
@@ -95,7 +95,7 @@ impl Tie {
     /// The pause lasts at least one round trip, so that the rivals can remove their keys, and its
     /// upper bound doubles with each tie. The rival that goes first picks from the lower half of
     /// that range and the others pick from the upper half, so they rarely collide again.
-    pub(crate) fn pause(&self, earlier_ties: u32, rng: &Rng) -> Duration {
+    pub(crate) fn pause_before_retry(&self, earlier_ties: u32, rng: &Rng) -> Duration {
         let spread = MAX_FIRST_PAUSE_ROUND_TRIPS.saturating_mul(2_u32.saturating_pow(earlier_ties));
         let mut max_pause = self.round_trip.saturating_mul(spread);
         if earlier_ties > 0 {
@@ -106,9 +106,9 @@ impl Tie {
         let max_pause = max_pause.min(MAX_PAUSE);
         let middle = (self.round_trip + max_pause) / 2;
         if self.goes_first {
-            rng.between(self.round_trip, middle)
+            rng.duration_between(self.round_trip, middle)
         } else {
-            rng.between(middle, max_pause)
+            rng.duration_between(middle, max_pause)
         }
     }
 }

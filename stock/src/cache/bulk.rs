@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use super::cached::{Cached, SLOW_READ_THRESHOLD};
+use super::cached::{Cached, MAX_READ_TIME_FOR_REDIS_WRITE};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::repository::error::RepositoryError;
@@ -49,7 +49,7 @@ impl Cached {
         }
         // Box the future, so that a cache hit does not have to copy the large state of a database
         // query.
-        let fetched = Box::pin(self.fetch_many(&missing)).await?;
+        let fetched = Box::pin(self.fetch_and_cache_many(&missing)).await?;
         self.count_reads(Level::Redis, fetched.from_redis.len());
         self.count_reads(Level::Database, fetched.from_database.len());
         records.extend(fetched.from_redis);
@@ -65,7 +65,7 @@ impl Cached {
     pub async fn warm(&self, keys: &[StockKey]) -> Result<Warmed, RepositoryError> {
         let mut warmed = Warmed::default();
         for keys in keys.chunks(MAX_PAGE as usize) {
-            let fetched = self.fetch_many(keys).await?;
+            let fetched = self.fetch_and_cache_many(keys).await?;
             let rows = fetched.from_database.iter();
             let loaded = rows.filter(|row| row.resident_epoch.is_none()).count();
             warmed.redis += fetched.from_redis.len();
@@ -101,7 +101,9 @@ impl Cached {
         let mut keys = Vec::new();
         let mut cursor = Some(0);
         while cursor.is_some() {
-            let page = self.store().list_variants(variant_ids, None, cursor, size);
+            let page = self
+                .store()
+                .list_records_of_variants(variant_ids, None, cursor, size);
             let page = page.await?;
             keys.extend(page.items.iter().map(|record| record.item.key));
             cursor = page.next;
@@ -111,14 +113,17 @@ impl Cached {
 
     /// Reads these records from Redis or else from the database, and caches them. Resident records
     /// are not cached.
-    async fn fetch_many(&self, keys: &[StockKey]) -> Result<FetchedRecords, RepositoryError> {
-        let stamp = self.shared.local.stamp();
+    async fn fetch_and_cache_many(
+        &self,
+        keys: &[StockKey],
+    ) -> Result<FetchedRecords, RepositoryError> {
+        let stamp = self.shared.local.new_read_stamp();
         let mut from_redis = Vec::new();
         let mut missing = Vec::new();
         for (&key, record) in keys.iter().zip(self.read_from_redis(keys).await) {
             match record {
                 Some(record) => {
-                    self.shared.local.put(record, stamp);
+                    self.shared.local.put_unless_outdated(record, stamp);
                     from_redis.push(record);
                 }
                 None => missing.push(key),
@@ -131,16 +136,16 @@ impl Cached {
     }
 
     async fn fetch_rows(&self, keys: &[StockKey]) -> Result<Vec<StockRow>, RepositoryError> {
-        let stamp = self.shared.local.stamp();
+        let stamp = self.shared.local.new_read_stamp();
         let started = Instant::now();
         let rows = self.store().read_with_shared_query(keys).await?;
-        let is_recent = started.elapsed() < SLOW_READ_THRESHOLD;
+        let is_recent = started.elapsed() < MAX_READ_TIME_FOR_REDIS_WRITE;
         for row in &rows {
             if row.resident_epoch.is_some() {
-                self.note_exists(&row.record);
+                self.note_existence_seen_by_caller(&row.record);
                 continue;
             }
-            self.shared.local.put(row.record, stamp);
+            self.shared.local.put_unless_outdated(row.record, stamp);
             // Make later reads of this record start a new query instead of sharing one in flight.
             // That query may have started before the record was created, and would return "not
             // found".

@@ -24,7 +24,7 @@ use crate::store::{Creation, Store};
 
 /// A record whose read took longer than this is not written to Redis. A newer version may have been
 /// cached and have expired during the read, and the old one must not take its place.
-pub(super) const SLOW_READ_THRESHOLD: Duration = Duration::from_secs(5);
+pub(super) const MAX_READ_TIME_FOR_REDIS_WRITE: Duration = Duration::from_secs(5);
 
 /// How long to wait before invalidating records a second time. By then, a transaction with an
 /// unknown outcome has either committed or rolled back.
@@ -97,7 +97,7 @@ impl Cached {
     }
 
     /// Clears the caches of all instances, because the database may have lost changes.
-    pub(crate) fn clear(&self) {
+    pub(crate) fn clear_on_all_instances(&self) {
         self.shared.clear_everywhere();
     }
 
@@ -112,7 +112,7 @@ impl Cached {
         let Some((generation, mut found)) = self.shared.redis.read(keys).await else {
             return vec![None; keys.len()];
         };
-        self.shared.adopt_generation(generation);
+        self.shared.clear_if_new_generation(generation);
         for record in &mut found {
             *record = record.filter(|record| !self.shared.is_outdated(record));
         }
@@ -121,11 +121,11 @@ impl Cached {
 
     /// Caches a record in this process, and queues it for Redis.
     fn cache_record(&self, record: StockRecord, stamp: ReadStamp) {
-        self.shared.local.put(record, stamp);
+        self.shared.local.put_unless_outdated(record, stamp);
         self.shared.queue_write(record.key, Some(record));
     }
 
-    async fn read_nearest(&self, key: StockKey) -> Result<Read, RepositoryError> {
+    async fn read_from_nearest_level(&self, key: StockKey) -> Result<Read, RepositoryError> {
         if let Some(record) = self.shared.local.get(key) {
             return Ok(Read {
                 record,
@@ -139,7 +139,12 @@ impl Cached {
 
     async fn read_after_local_miss(&self, key: StockKey) -> Result<Read, RepositoryError> {
         let min_version = self.shared.local.min_version(key);
-        match self.shared.single_flight.join(key, self.fetch(key)).await {
+        match self
+            .shared
+            .single_flight
+            .join(key, self.fetch_from_redis_or_database(key))
+            .await
+        {
             // Read the database again if the shared query returned an older version than this
             // instance has already shown. That query was in flight before the caller joined it.
             Ok(found) if found.record.version < min_version => self.fetch_from_database(key).await,
@@ -147,10 +152,10 @@ impl Cached {
         }
     }
 
-    async fn fetch(&self, key: StockKey) -> Result<Read, RepositoryError> {
-        let stamp = self.shared.local.stamp();
+    async fn fetch_from_redis_or_database(&self, key: StockKey) -> Result<Read, RepositoryError> {
+        let stamp = self.shared.local.new_read_stamp();
         if let [Some(record)] = self.read_from_redis(&[key]).await[..] {
-            self.shared.local.put(record, stamp);
+            self.shared.local.put_unless_outdated(record, stamp);
             return Ok(Read {
                 record,
                 level: Level::Redis,
@@ -160,11 +165,11 @@ impl Cached {
     }
 
     async fn fetch_from_database(&self, key: StockKey) -> Result<Read, RepositoryError> {
-        let stamp = self.shared.local.stamp();
+        let stamp = self.shared.local.new_read_stamp();
         let started = Instant::now();
         let record = self.inner.get(key).await?;
-        self.shared.local.put(record, stamp);
-        if started.elapsed() < SLOW_READ_THRESHOLD {
+        self.shared.local.put_unless_outdated(record, stamp);
+        if started.elapsed() < MAX_READ_TIME_FOR_REDIS_WRITE {
             self.shared.queue_write(key, Some(record));
         }
         Ok(Read {
@@ -175,7 +180,7 @@ impl Cached {
 
     /// Runs a job, and updates the cache from its result.
     async fn run_and_cache(self, job: Job) -> JobResult {
-        let stamp = self.shared.local.stamp();
+        let stamp = self.shared.local.new_read_stamp();
         let keys = job.keys.clone();
         let result = self.inner.run(job).await;
         self.update_from_result(&result, keys, stamp).await;
@@ -183,7 +188,7 @@ impl Cached {
     }
 
     async fn run_together_and_cache(self, jobs: Vec<Job>) -> Vec<JobResult> {
-        let stamp = self.shared.local.stamp();
+        let stamp = self.shared.local.new_read_stamp();
         let keys: Vec<_> = jobs.iter().map(|job| job.keys.clone()).collect();
         let results = self.inner.run_together(jobs).await;
         for (result, keys) in results.iter().zip(keys) {
@@ -201,7 +206,7 @@ impl Cached {
             // later reads return nothing older.
             Ok(answer) if answer.replayed => {
                 for record in &answer.records {
-                    self.note_version(record.key, record.version);
+                    self.note_version_seen_by_caller(record.key, record.version);
                 }
             }
             Ok(answer) => {
@@ -218,16 +223,18 @@ impl Cached {
             // sold. This happens with a `StockRepository` from another crate, whose rejections
             // never include records.
             Err(JobError::Rejected { records, .. }) if records.is_empty() && !keys.is_empty() => {
-                Box::pin(self.refresh(keys)).await;
+                Box::pin(self.refresh_from_database(keys)).await;
             }
             Err(JobError::Rejected { records, .. }) => self.cache_if_changed(records, stamp),
-            Err(JobError::Error(RepositoryError::OutcomeUnknown { .. })) => self.invalidate(keys),
+            Err(JobError::Error(RepositoryError::OutcomeUnknown { .. })) => {
+                self.invalidate_now_and_later(keys)
+            }
             Err(_) => {}
         }
     }
 
     /// Records that a caller has seen this version, so that later reads never return an older one.
-    pub(crate) fn note_version(&self, key: StockKey, version: u64) {
+    pub(crate) fn note_version_seen_by_caller(&self, key: StockKey, version: u64) {
         self.shared.local.raise_min_version(key, version);
     }
 
@@ -235,11 +242,11 @@ impl Cached {
     ///
     /// Later reads start a new query, because a query in flight may predate the record and return
     /// "not found".
-    pub(crate) fn note_exists(&self, record: &StockRecord) {
+    pub(crate) fn note_existence_seen_by_caller(&self, record: &StockRecord) {
         // Skip a new record, whose version is 0, because no read can return an older version. Each
         // noted version takes a cache entry, so a large import would otherwise evict other records.
         if record.version > 0 {
-            self.note_version(record.key, record.version);
+            self.note_version_seen_by_caller(record.key, record.version);
         }
         self.shared.single_flight.stop_sharing(record.key);
     }
@@ -258,15 +265,20 @@ impl Cached {
     }
 
     /// Reads these records from the database and caches them, because the cache may be outdated.
-    pub(crate) async fn refresh(&self, keys: Vec<StockKey>) {
-        let stamp = self.shared.local.stamp();
-        match timeout(SLOW_READ_THRESHOLD, self.inner.store().read_many(&keys)).await {
+    pub(crate) async fn refresh_from_database(&self, keys: Vec<StockKey>) {
+        let stamp = self.shared.local.new_read_stamp();
+        match timeout(
+            MAX_READ_TIME_FOR_REDIS_WRITE,
+            self.inner.store().read_many(&keys),
+        )
+        .await
+        {
             Ok(Ok(rows)) => {
                 let rows = rows.iter().filter(|row| row.resident_epoch.is_none());
                 let records: Vec<_> = rows.map(|row| row.record).collect();
                 self.cache_if_changed(&records, stamp);
             }
-            _ => self.invalidate(keys),
+            _ => self.invalidate_now_and_later(keys),
         }
     }
 
@@ -279,11 +291,11 @@ impl Cached {
     ///
     /// The transaction may still commit after a read has cached the old record again. So the
     /// records are dropped a second time, when the transaction has certainly ended.
-    fn invalidate(&self, keys: Vec<StockKey>) {
+    fn invalidate_now_and_later(&self, keys: Vec<StockKey>) {
         let shared = self.shared.clone();
         let drop_records = move || {
             for &key in &keys {
-                shared.local.forget(key);
+                shared.local.drop_record_keep_min_version(key);
                 shared.single_flight.stop_sharing(key);
                 shared.queue_write(key, None);
             }
@@ -321,11 +333,11 @@ impl StockRepository for Cached {
         stock: Quantity,
     ) -> BoxFuture<'_, Result<Creation, RepositoryError>> {
         Box::pin(async move {
-            let stamp = self.shared.local.stamp();
+            let stamp = self.shared.local.new_read_stamp();
             let creation = self.inner.create(product_id, key, stock).await?;
             match creation {
                 Creation::Created(record) => self.cache_committed(record, stamp),
-                Creation::Existing(record) => self.note_exists(&record),
+                Creation::Existing(record) => self.note_existence_seen_by_caller(&record),
             }
             Ok(creation)
         })
@@ -337,7 +349,7 @@ impl StockRepository for Cached {
 
     fn read(&self, key: StockKey) -> BoxFuture<'_, Result<Read, RepositoryError>> {
         Box::pin(async move {
-            let found = self.read_nearest(key).await?;
+            let found = self.read_from_nearest_level(key).await?;
             self.shared.reads[found.level as usize].increment(1);
             Ok(found)
         })

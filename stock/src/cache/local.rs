@@ -65,7 +65,7 @@ impl LocalLevel {
     }
 
     /// Returns a stamp for a read or a change that starts now.
-    pub(super) fn stamp(&self) -> ReadStamp {
+    pub(super) fn new_read_stamp(&self) -> ReadStamp {
         // NOTE: read `resets` first, because a reset raises that counter last. A stamp with the new
         // `resets` then has the new values of the other fields too.
         let reset_count = self.reset_count.load(Ordering::SeqCst);
@@ -90,7 +90,7 @@ impl LocalLevel {
     }
 
     /// Caches a record, unless a newer version is known.
-    pub(super) fn put(&self, record: StockRecord, stamp: ReadStamp) {
+    pub(super) fn put_unless_outdated(&self, record: StockRecord, stamp: ReadStamp) {
         let now = Instant::now();
         let record_expires = now
             + if stamp.is_subscribed {
@@ -133,7 +133,7 @@ impl LocalLevel {
     }
 
     /// Drops the record after a change with an unknown outcome. Its minimum version stays.
-    pub(super) fn forget(&self, key: StockKey) {
+    pub(super) fn drop_record_keep_min_version(&self, key: StockKey) {
         if let Some(mut entry) = self.entries.lock().get_mut(&key) {
             entry.record = None;
         }
@@ -204,26 +204,26 @@ mod tests {
     #[test]
     fn the_local_cache_never_replaces_a_record_with_an_older_version() {
         let local = local();
-        local.put(record(3), local.stamp());
-        local.put(record(2), local.stamp());
+        local.put_unless_outdated(record(3), local.new_read_stamp());
+        local.put_unless_outdated(record(2), local.new_read_stamp());
         assert_eq!(local.get(key()), Some(record(3)));
-        local.put(record(4), local.stamp());
+        local.put_unless_outdated(record(4), local.new_read_stamp());
         assert_eq!(local.get(key()), Some(record(4)));
     }
 
     #[test]
     fn an_invalidation_keeps_older_versions_out_of_the_local_cache() {
         let local = local();
-        let stamp = local.stamp();
-        local.put(record(3), stamp);
+        let stamp = local.new_read_stamp();
+        local.put_unless_outdated(record(3), stamp);
         local.raise_min_version(key(), 5);
         assert_eq!(local.get(key()), None);
         // Offer a record that was read before the hint about version 5 arrived. The cache must not
         // keep it.
-        local.put(record(4), stamp);
+        local.put_unless_outdated(record(4), stamp);
         assert_eq!(local.get(key()), None);
         assert_eq!(local.min_version(key()), 5);
-        local.put(record(5), local.stamp());
+        local.put_unless_outdated(record(5), local.new_read_stamp());
         local.raise_min_version(key(), 5);
         assert_eq!(
             local.get(key()),
@@ -235,17 +235,17 @@ mod tests {
     #[test]
     fn the_local_cache_drops_records_read_before_a_subscription_outage() {
         let local = local();
-        let before = local.stamp();
-        local.put(record(3), before);
+        let before = local.new_read_stamp();
+        local.put_unless_outdated(record(3), before);
         local.set_subscribed(false);
         assert_eq!(local.get(key()), None);
         local.set_subscribed(true);
         assert_eq!(local.get(key()), None);
-        local.put(record(3), before);
+        local.put_unless_outdated(record(3), before);
         assert_eq!(local.get(key()), None, "its reader had begun before");
-        local.put(record(2), local.stamp());
+        local.put_unless_outdated(record(2), local.new_read_stamp());
         assert_eq!(local.get(key()), None, "what was heard of versions is kept");
-        local.put(record(3), local.stamp());
+        local.put_unless_outdated(record(3), local.new_read_stamp());
         assert_eq!(local.get(key()), Some(record(3)));
     }
 
@@ -256,28 +256,28 @@ mod tests {
             ..Settings::default()
         };
         let local = LocalLevel::new(&settings);
-        local.put(record(3), local.stamp());
+        local.put_unless_outdated(record(3), local.new_read_stamp());
         assert_eq!(local.get(key()), None);
         assert_eq!(local.min_version(key()), 3);
         let local = LocalLevel::new(&Settings::default());
-        local.put(record(3), local.stamp());
+        local.put_unless_outdated(record(3), local.new_read_stamp());
         assert_eq!(local.get(key()), Some(record(3)));
     }
 
     #[test]
     fn a_cleared_local_cache_accepts_older_record_versions() {
         let local = local();
-        let before = local.stamp();
-        local.put(record(9), before);
+        let before = local.new_read_stamp();
+        local.put_unless_outdated(record(9), before);
         local.clear();
         assert_eq!((local.get(key()), local.min_version(key())), (None, 0));
-        local.put(record(9), before);
+        local.put_unless_outdated(record(9), before);
         assert_eq!(
             (local.get(key()), local.min_version(key())),
             (None, 0),
             "its reader had begun before"
         );
-        local.put(record(2), local.stamp());
+        local.put_unless_outdated(record(2), local.new_read_stamp());
         assert_eq!(local.get(key()), Some(record(2)));
     }
 
@@ -294,15 +294,15 @@ mod tests {
                 began.elapsed() < Duration::from_secs(20),
                 "it is never cached"
             );
-            local.put(record(5), local.stamp());
+            local.put_unless_outdated(record(5), local.new_read_stamp());
         }
     }
 
     #[test]
     fn the_local_cache_forgets_a_record_but_keeps_its_minimum_version() {
         let local = local();
-        local.put(record(3), local.stamp());
-        local.forget(key());
+        local.put_unless_outdated(record(3), local.new_read_stamp());
+        local.drop_record_keep_min_version(key());
         assert_eq!((local.get(key()), local.min_version(key())), (None, 3));
     }
 }

@@ -34,7 +34,7 @@ impl PendingWrites {
 
     /// Queues a write, unless a newer version is already queued. Returns false if the queue is
     /// full.
-    pub(super) fn add(&self, key: StockKey, record: Option<StockRecord>) -> bool {
+    pub(super) fn try_add(&self, key: StockKey, record: Option<StockRecord>) -> bool {
         let mut has_room = true;
         self.modify(|writes| {
             match (writes.get(&key).map(|before| before.record), record) {
@@ -62,7 +62,7 @@ impl PendingWrites {
     }
 
     /// Waits until writes are queued, and returns up to `limit` of them without removing them.
-    pub(super) async fn next_batch(&self, limit: usize) -> Vec<PendingWrite> {
+    pub(super) async fn wait_and_peek_batch(&self, limit: usize) -> Vec<PendingWrite> {
         let mut writes = self.writes.subscribe();
         let writes = writes.wait_for(|writes| !writes.is_empty()).await;
         let batch = writes.map(|writes| writes.values().take(limit).copied().collect());
@@ -115,8 +115,8 @@ mod tests {
     async fn a_commit_during_a_redis_cache_removal_queues_another_removal() {
         let pending = PendingWrites::new(Duration::from_secs(60));
         let key = StockKey::new(1, 0).unwrap();
-        pending.add(key, None);
-        let under_way = pending.next_batch(1).await;
+        pending.try_add(key, None);
+        let under_way = pending.wait_and_peek_batch(1).await;
         let record = StockRecord {
             id: 1,
             product_id: key.variant_id,
@@ -124,7 +124,7 @@ mod tests {
             levels: StockLevels::default(),
             version: 6,
         };
-        pending.add(key, Some(record));
+        pending.try_add(key, Some(record));
         pending.remove_done(&under_way);
         assert_eq!(
             pending.writes.borrow().get(&key).map(|write| write.record),

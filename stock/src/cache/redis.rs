@@ -12,8 +12,10 @@ use redis::{IntoConnectionInfo as _, RedisResult, Script, Value};
 use super::Settings;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::redis::connection::{Connection, DATABASE_ADDRESS_KEY, DATABASE_IDENTITY_KEY};
-use crate::redis::record::{self, CacheMessage, RECORD_FIELDS, channel_name};
+use crate::redis::connection::{
+    Connection, LEGACY_DATABASE_ADDRESS_KEY, OWNING_DATABASE_IDENTITY_KEY,
+};
+use crate::redis::record::{self, CacheMessage, RECORD_FIELDS, cache_channel_name};
 use crate::redis_address::RedisAddress;
 
 /// The key that holds the generation, which counts how often the cache was cleared. It never
@@ -31,7 +33,7 @@ const RECORD_KEY_PATTERN: &str = "product_stock:[g0-9]*:[0-9]*";
 const KEYS_PER_SCAN: u32 = 1_000;
 
 /// The timeout for each command while clearing the cache.
-const CLEAR_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+const CACHE_CLEAR_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A queued write of one record to Redis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,7 +64,7 @@ impl RedisLevel {
             connection: RwLock::new(None),
             generation: AtomicU64::new(0),
             read_timeout: settings.patience,
-            channel: channel_name(
+            channel: cache_channel_name(
                 settings
                     .redis
                     .as_ref()
@@ -77,7 +79,7 @@ impl RedisLevel {
     }
 
     /// Switches to `generation` if it is newer than the current one, and returns whether it was.
-    pub(super) fn adopt_generation(&self, generation: u64) -> bool {
+    pub(super) fn adopt_generation_if_newer(&self, generation: u64) -> bool {
         self.generation.fetch_max(generation, Ordering::SeqCst) < generation
     }
 
@@ -183,7 +185,7 @@ impl RedisLevel {
 pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
     let mut connection = Connection::open(
         &address.clone().into_connection_info()?,
-        CLEAR_RESPONSE_TIMEOUT,
+        CACHE_CLEAR_RESPONSE_TIMEOUT,
         |_| (),
     )
     .await?
@@ -193,11 +195,11 @@ pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
         .atomic()
         .cmd("INCR")
         .arg(GENERATION_KEY)
-        .del(&[DATABASE_IDENTITY_KEY, DATABASE_ADDRESS_KEY])
+        .del(&[OWNING_DATABASE_IDENTITY_KEY, LEGACY_DATABASE_ADDRESS_KEY])
         .ignore();
     pipeline
         .publish(
-            channel_name(address.db.into()),
+            cache_channel_name(address.db.into()),
             CacheMessage::Cleared.to_string(),
         )
         .ignore();

@@ -21,7 +21,7 @@ use crate::redis::connection::{Connection, ReconnectBackoff};
 use crate::redis_address::RedisAddress;
 
 /// The timeout for connecting and for background commands. Reads have their own timeout.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+const BACKGROUND_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A session that lasts this long resets the count of connection failures.
 const STABLE_SESSION_THRESHOLD: Duration = Duration::from_secs(10);
@@ -44,11 +44,11 @@ pub(super) async fn run(
     loop {
         let started = Instant::now();
         let Err(error) = run_session(&shared, &info, &settings).await;
-        shared.set_connection(None);
+        shared.set_read_connection(None);
         if started.elapsed() > STABLE_SESSION_THRESHOLD {
             failures = ReconnectBackoff::default();
         }
-        tokio::time::sleep(failures.record_failure(&info, &error)).await;
+        tokio::time::sleep(failures.note_failure_and_next_delay(&info, &error)).await;
     }
 }
 
@@ -63,10 +63,10 @@ async fn run_session(
     let weak = Arc::downgrade(shared);
     let on_message = move |message: &str| {
         if let Some(shared) = weak.upgrade() {
-            shared.handle_message(message);
+            shared.handle_peer_message(message);
         }
     };
-    let mut connection = Connection::open(info, RESPONSE_TIMEOUT, on_message).await?;
+    let mut connection = Connection::open(info, BACKGROUND_RESPONSE_TIMEOUT, on_message).await?;
     if let Some(database) = &settings.database {
         connection.warn_of_other_database(database).await;
     }
@@ -74,7 +74,7 @@ async fn run_session(
     tokio::select! {
         () = connection.end.cancelled() => Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
         end = send_heartbeats(shared, settings.heartbeat, connection.commands.clone()) => end,
-        end = write_pending(shared, connection.commands.clone()) => end,
+        end = send_pending_writes_forever(shared, connection.commands.clone()) => end,
     }
 }
 
@@ -86,15 +86,15 @@ async fn send_heartbeats(
     mut connection: MultiplexedConnection,
 ) -> RedisResult<Infallible> {
     loop {
-        shared.adopt_generation(shared.redis.heartbeat(&mut connection).await?);
+        shared.clear_if_new_generation(shared.redis.heartbeat(&mut connection).await?);
         clear_caches_if_needed(&shared.data_losses, shared, &mut connection).await?;
-        shared.set_connection(Some(connection.clone()));
+        shared.set_read_connection(Some(connection.clone()));
         tokio::time::sleep(interval).await;
     }
 }
 
 /// Sends the queued writes to Redis in batches.
-async fn write_pending(
+async fn send_pending_writes_forever(
     shared: &Shared,
     mut connection: MultiplexedConnection,
 ) -> RedisResult<Infallible> {
@@ -102,9 +102,12 @@ async fn write_pending(
         |outcome: &'static str| counter!("stock_cache_writes_total", "outcome" => outcome);
     let (written, older) = (outcomes("written"), outcomes("older"));
     loop {
-        let writes = shared.pending.next_batch(MAX_WRITES_PER_CALL).await;
+        let writes = shared
+            .pending
+            .wait_and_peek_batch(MAX_WRITES_PER_CALL)
+            .await;
         let Some(rejected) = shared.redis.write(&mut connection, &writes).await? else {
-            shared.adopt_generation(shared.redis.heartbeat(&mut connection).await?);
+            shared.clear_if_new_generation(shared.redis.heartbeat(&mut connection).await?);
             continue;
         };
         older.increment(rejected);
@@ -125,7 +128,7 @@ async fn clear_caches_if_needed(
 ) -> RedisResult<()> {
     let count = events.load(Ordering::SeqCst);
     if count > 0 {
-        shared.adopt_generation(shared.redis.start_next_generation(connection).await?);
+        shared.clear_if_new_generation(shared.redis.start_next_generation(connection).await?);
         events.fetch_sub(count, Ordering::SeqCst);
     }
     Ok(())

@@ -54,7 +54,7 @@ impl Shared {
     /// Queues a write of the record to Redis, or its removal for `None`. If the queue is full, the
     /// write is dropped, and the Redis task later clears the caches of all instances.
     pub(super) fn queue_write(&self, key: StockKey, record: Option<StockRecord>) {
-        if self.has_redis && !self.pending.add(key, record) {
+        if self.has_redis && !self.pending.try_add(key, record) {
             counter!("stock_cache_writes_total", "outcome" => "dropped").increment(1);
             self.dropped_writes.fetch_add(1, Ordering::SeqCst);
         }
@@ -67,7 +67,7 @@ impl Shared {
 
     /// Sets or removes the connection for reads. Without a connection, no messages from other
     /// instances arrive.
-    pub(super) fn set_connection(&self, commands: Option<MultiplexedConnection>) {
+    pub(super) fn set_read_connection(&self, commands: Option<MultiplexedConnection>) {
         let is_connected = commands.is_some();
         self.redis.set_connection(commands);
         self.local.set_subscribed(is_connected);
@@ -85,11 +85,11 @@ impl Shared {
     }
 
     /// Handles a message of another instance.
-    pub(super) fn handle_message(&self, message: &str) {
+    pub(super) fn handle_peer_message(&self, message: &str) {
         counter!("stock_cache_invalidations_total").increment(1);
         match CacheMessage::parse(message) {
             Some(CacheMessage::Changed(key, version)) => self.local.raise_min_version(key, version),
-            Some(CacheMessage::OutcomeUnknown(key)) => self.local.forget(key),
+            Some(CacheMessage::OutcomeUnknown(key)) => self.local.drop_record_keep_min_version(key),
             // Another instance has cleared the cache in Redis, so clear this in-process cache too.
             // Clearing also changes the generation number in Redis, which the next heartbeat
             // fetches.
@@ -102,8 +102,8 @@ impl Shared {
     }
 
     /// Drops all records if Redis has a new generation.
-    pub(super) fn adopt_generation(&self, generation: u64) {
-        if self.redis.adopt_generation(generation) {
+    pub(super) fn clear_if_new_generation(&self, generation: u64) {
+        if self.redis.adopt_generation_if_newer(generation) {
             self.clear();
         }
     }

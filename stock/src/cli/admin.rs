@@ -10,7 +10,7 @@ use comfy_table::presets::UTF8_FULL_CONDENSED;
 use redlock::Redlock;
 use serde_json::json;
 
-use super::command_inventory::CACHE_TIMEOUT;
+use super::command_inventory::SHARED_CACHE_TIMEOUT;
 use super::output::print_line;
 use super::show_only_settings;
 use crate::cache::{self, Cached, Warmed};
@@ -22,7 +22,7 @@ use crate::store::{self, DatabaseUrl, Store};
 
 /// How far `--before` may be ahead of the database's clock, so that a script can pass its own
 /// current time.
-const MAX_CLOCK_SKEW: Duration = Duration::from_secs(60);
+const MAX_CUTOFF_AHEAD_OF_DATABASE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
@@ -116,7 +116,7 @@ impl Cache {
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
         let address = settings.redis()?;
         if let Self::Clear(Clear { restored: true, .. }) = self {
-            invalidate_cursors(settings).await?;
+            invalidate_change_feed_cursors(settings).await?;
             if address.is_none() {
                 return Ok(());
             }
@@ -155,7 +155,7 @@ impl Cache {
     }
 }
 
-async fn invalidate_cursors(settings: &Settings) -> anyhow::Result<()> {
+async fn invalidate_change_feed_cursors(settings: &Settings) -> anyhow::Result<()> {
     let (url, store) = open_existing_store(settings).await?;
     let schema = store.schema_version().await;
     anyhow::ensure!(
@@ -191,7 +191,7 @@ async fn warm_cache(
     };
     let cache = Cached::new(Arc::new(RowLock::new(store.clone())), &cache_settings);
     anyhow::ensure!(
-        cache.connected(CACHE_TIMEOUT).await,
+        cache.connected(SHARED_CACHE_TIMEOUT).await,
         "{address} does not respond"
     );
     let warmed = cache
@@ -199,7 +199,7 @@ async fn warm_cache(
         .await
         .with_context(|| url.to_string())?;
     anyhow::ensure!(
-        cache.flush(CACHE_TIMEOUT).await,
+        cache.flush(SHARED_CACHE_TIMEOUT).await,
         "failed to write the records to {address}"
     );
     store.close().await;
@@ -260,7 +260,10 @@ impl Logs {
         let (url, store) = open_existing_store(settings).await?;
         let pruned = match *before {
             Cutoff::Time(time) => {
-                let now = store.now().await.with_context(|| url.to_string())?;
+                let now = store
+                    .database_time()
+                    .await
+                    .with_context(|| url.to_string())?;
                 ensure_past(time, now)?;
                 store.prune(time.min(now)).await
             }
@@ -290,7 +293,7 @@ pub(crate) fn print_config(matches: &ArgMatches, as_json: bool) -> anyhow::Resul
     if as_json {
         let settings = settings.iter().map(|shown| {
             let Shown { variable, flag, value, source } = shown;
-            json!({ "name": variable, "flag": flag, "value": value, "source": source, "from": describe_source(shown) })
+            json!({ "name": variable, "flag": flag, "value": value, "source": source, "from": describe_setting_source(shown) })
         });
         return print_line(serde_json::to_string_pretty(&settings.collect::<Vec<_>>())?);
     }
@@ -300,13 +303,17 @@ pub(crate) fn print_config(matches: &ArgMatches, as_json: bool) -> anyhow::Resul
         .set_header(["setting", "value", "from"]);
     for shown in &settings {
         let value = shown.value.clone().unwrap_or_else(|| "-".to_owned());
-        table.add_row([shown.variable.clone(), value, describe_source(shown)]);
+        table.add_row([
+            shown.variable.clone(),
+            value,
+            describe_setting_source(shown),
+        ]);
     }
     print_line(table)
 }
 
 /// The source of a value: `flag --bind`, `env STOCK_BIND`, or `default`.
-fn describe_source(shown: &Shown) -> String {
+fn describe_setting_source(shown: &Shown) -> String {
     match shown.source {
         "flag" => format!("flag {}", shown.flag),
         "env" => format!("env {}", shown.variable),
@@ -347,7 +354,7 @@ fn parse_cutoff(text: &str) -> Result<Cutoff, &'static str> {
 
 /// Rejects a time in the future, which would delete even the newest request ids.
 fn ensure_past(time: SystemTime, now: SystemTime) -> Result<(), SettingsError> {
-    if time <= now + MAX_CLOCK_SKEW {
+    if time <= now + MAX_CUTOFF_AHEAD_OF_DATABASE {
         return Ok(());
     }
     let [time, now] = [time, now].map(humantime::format_rfc3339_seconds);

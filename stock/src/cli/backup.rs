@@ -38,7 +38,7 @@ impl Backup {
         let path = sqlite_file(&self.settings)?;
         let database = path.display();
         let file = self.file.display();
-        let records = backup::write(&path, &self.file)
+        let records = backup::write_backup(&path, &self.file)
             .await
             .with_context(|| format!("cannot back up {database} to {file}"))?;
         print_line(format_args!(

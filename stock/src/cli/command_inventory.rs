@@ -10,7 +10,7 @@ use crate::settings::{RepositoryKind, Settings};
 use crate::store::DatabaseUrl;
 
 /// The flag prefixes of the settings that these commands use, and show in their help.
-pub(super) const FLAG_PREFIXES: &[&str] = &[
+pub(super) const SHOWN_FLAG_PREFIXES: &[&str] = &[
     "database-url",
     "database-password",
     "no-migrate",
@@ -20,7 +20,7 @@ pub(super) const FLAG_PREFIXES: &[&str] = &[
 ];
 
 /// How long a command waits for the shared cache to respond.
-pub(super) const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const SHARED_CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Like [`open`], but for read-only commands. Fails if the tables are from an older version,
 /// instead of migrating them.
@@ -30,13 +30,13 @@ pub(super) async fn open_read_only(settings: &Settings) -> anyhow::Result<Invent
         is_read_only: true,
         ..command_config(settings)?
     };
-    open_with(&config).await
+    open_and_wait_for_write_back(&config).await
 }
 
 /// Opens the inventory, and waits until all orders acknowledged so far have reached the database.
 /// Expiring holds and pruning the log are left to the service's instances.
 pub(super) async fn open(settings: &Settings) -> anyhow::Result<Inventory> {
-    open_with(&command_config(settings)?).await
+    open_and_wait_for_write_back(&command_config(settings)?).await
 }
 
 fn command_config(settings: &Settings) -> anyhow::Result<Config> {
@@ -55,10 +55,10 @@ fn command_config(settings: &Settings) -> anyhow::Result<Config> {
     })
 }
 
-async fn open_with(config: &Config) -> anyhow::Result<Inventory> {
-    let instance = Instance::open_with(config).await?;
+async fn open_and_wait_for_write_back(config: &Config) -> anyhow::Result<Inventory> {
+    let instance = Instance::open_with_config(config).await?;
     let inventory = Inventory::from(instance);
-    inventory.write_back().await?;
+    inventory.wait_for_write_back().await?;
     Ok(inventory)
 }
 
@@ -66,14 +66,14 @@ async fn open_with(config: &Config) -> anyhow::Result<Inventory> {
 /// if Redis does not respond.
 pub(super) async fn flush_cache_updates(inventory: &Inventory) -> bool {
     match inventory.instance().cache() {
-        Some(cache) => cache.flush(CACHE_TIMEOUT).await,
+        Some(cache) => cache.flush(SHARED_CACHE_TIMEOUT).await,
         None => true,
     }
 }
 
 /// Without a shared Redis, instances are not notified of changes, so this waits until their cached
 /// records have expired.
-pub(super) async fn wait_for_cache_expiry(settings: &Settings) {
+pub(super) async fn wait_for_expiry_of_unshared_caches(settings: &Settings) {
     if settings.redis_host.is_none() {
         tokio::time::sleep(cache::Settings::default().blind).await;
     }

@@ -30,7 +30,7 @@ pub(crate) struct CopyDatabase {
 impl CopyDatabase {
     pub(crate) async fn run(&self) -> anyhow::Result<()> {
         failpoint::plant_from_env();
-        let file = self.source()?;
+        let file = self.source_sqlite_file()?;
         let url = self.target()?;
         let store = store::open(&url).await;
         let store = store.with_context(|| format!("{url} cannot be opened"))?;
@@ -47,7 +47,7 @@ impl CopyDatabase {
         ))
     }
 
-    fn source(&self) -> Result<PathBuf, SettingsError> {
+    fn source_sqlite_file(&self) -> Result<PathBuf, SettingsError> {
         let expected = "expected a SQLite database, such as sqlite:stock.db";
         match self.from.parse() {
             Ok(DatabaseUrl::Sqlite(file)) => Ok(file.path),

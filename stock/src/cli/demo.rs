@@ -88,10 +88,10 @@ impl Demo {
     /// If the protected sale cannot start, because a setting is invalid, the database is
     /// unreachable, too few lock nodes vote, or the user pressed Ctrl-C first.
     pub(crate) async fn run(&self, settings: Settings) -> anyhow::Result<ExitCode> {
-        let stop = stop_on_signal()?;
+        let stop = token_cancelled_on_signal()?;
         // Without a configured database, `folder` is the temporary folder of a new SQLite file.
         // Keep it until the demo ends, because dropping it deletes the folder.
-        let (database_url, folder) = choose_database(&settings)?;
+        let (database_url, folder) = configured_or_temporary_database(&settings)?;
         let settings = Settings {
             database_url,
             repository: self.repository.unwrap_or(settings.repository),
@@ -99,7 +99,9 @@ impl Demo {
             no_migrate: false,
             ..settings
         };
-        let opened = stop.run_until_cancelled(self.open(settings)).await;
+        let opened = stop
+            .run_until_cancelled(self.start_service_and_instances(settings))
+            .await;
         let (service, instances) =
             opened.context("the demo was stopped before the sale started")??;
         // In a configured database, give the demo's SKUs a random prefix, so that they do not
@@ -120,8 +122,7 @@ impl Demo {
         };
         let report = scenario.run().await;
         if let Ok(report) = &report {
-            let end =
-                json!({ "text": report.conclusion(), "is_over": true, "sales": report.sales() });
+            let end = json!({ "text": report.conclusion(), "is_over": true, "sales": report.unprotected_and_last_figures() });
             service.show(end).await;
         }
         instances.close().await;
@@ -146,7 +147,10 @@ impl Demo {
     }
 
     /// Starts the service that hosts the control room, and the instances that take orders.
-    async fn open(&self, settings: Settings) -> anyhow::Result<(Service, Arc<Instances>)> {
+    async fn start_service_and_instances(
+        &self,
+        settings: Settings,
+    ) -> anyhow::Result<(Service, Arc<Instances>)> {
         metrics::install();
         let listener = listen(settings.clone(), self.bind).await?;
         let instance = Arc::new(Instance::open(&settings, Mode::Demo).await?);
@@ -157,7 +161,7 @@ impl Demo {
 }
 
 /// Returns a token that Ctrl-C or SIGTERM cancels. A second signal exits the program immediately.
-fn stop_on_signal() -> anyhow::Result<CancellationToken> {
+fn token_cancelled_on_signal() -> anyhow::Result<CancellationToken> {
     let mut signals = Signals::listen()?;
     let stop = CancellationToken::new();
     let stopped = stop.clone();
@@ -187,7 +191,9 @@ async fn listen(mut settings: Settings, bind: Option<SocketAddr>) -> anyhow::Res
 }
 
 /// The configured database, or a new SQLite file in a temporary folder.
-fn choose_database(settings: &Settings) -> anyhow::Result<(Option<Secret>, Option<TempDir>)> {
+fn configured_or_temporary_database(
+    settings: &Settings,
+) -> anyhow::Result<(Option<Secret>, Option<TempDir>)> {
     if settings.database_url.is_some() {
         return Ok((settings.database_url.clone(), None));
     }

@@ -37,7 +37,7 @@ pub(crate) struct Health {
 impl Health {
     /// Sends the request, prints the response, and returns the exit status.
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<ExitCode> {
-        let address = local_address(settings.bind);
+        let address = address_to_probe(settings.bind);
         let tls = settings.tls()?;
         let path = if self.live { "/healthz" } else { "/readyz" };
         let request = probe(address, tls.as_ref(), path);
@@ -57,7 +57,7 @@ impl Health {
 
 /// Returns the address to connect to for a local instance bound to `bind`. A wildcard address
 /// becomes localhost.
-fn local_address(bind: SocketAddr) -> SocketAddr {
+fn address_to_probe(bind: SocketAddr) -> SocketAddr {
     let ip = match bind.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(ip) if ip.is_unspecified() => Ipv6Addr::LOCALHOST.into(),
@@ -80,7 +80,7 @@ async fn probe(
     match tls {
         None => send_get(stream, address, path).await,
         Some(files) => {
-            let fingerprint = pinned_tls::fingerprint(files)?;
+            let fingerprint = pinned_tls::read_certificate_fingerprint(files)?;
             send_get(
                 pinned_tls::connect(stream, &fingerprint).await?,
                 address,

@@ -15,7 +15,7 @@ use encoding_rs::Encoding;
 use self::screen::Screen;
 use super::command_inventory;
 use super::signals::Signals;
-use crate::files::{self, Options, Source, StockFile, Survey};
+use crate::files::{self, FirstPassFindings, Options, RereadableFile, StockFile};
 use crate::inventory::Inventory;
 use crate::settings::{RepositoryKind, Secret, Settings};
 
@@ -76,9 +76,9 @@ impl Import {
 
     fn open_file(&self) -> anyhow::Result<StockFile> {
         let source = if self.file == Path::new("-") {
-            Source::copy_of(io::stdin().lock(), self.encoding)?
+            RereadableFile::copy_to_temp_file(io::stdin().lock(), self.encoding)?
         } else {
-            Source::open(&self.file, self.encoding)?
+            RereadableFile::open(&self.file, self.encoding)?
         };
         Ok(StockFile::new(source, &self.options)?)
     }
@@ -93,25 +93,28 @@ impl Import {
     async fn import(&self, inventory: &Inventory, file: &StockFile) -> anyhow::Result<ExitCode> {
         let mut signals = Signals::listen()?;
         let mut screen = Screen::new(file, &self.settings.database()?, self.options.absent)?;
-        let survey = Survey::run(inventory, file, self.from_line, || screen.update_progress());
+        let survey =
+            FirstPassFindings::run(inventory, file, self.from_line, || screen.update_progress());
         let survey = unless_interrupted(&mut signals, survey).await;
         let survey =
             survey.with_context(|| format!("nothing from {} was applied", self.file_name()))?;
         let mut import = files::Import::new(inventory, file, &survey)?;
         let is_allowed = self.skip_invalid || !survey.has_invalid_rows;
         if self.apply && is_allowed {
-            screen.start_pass("applying");
+            screen.reset_progress_for_pass("applying");
             let applied = self
-                .apply_all(inventory, &mut import, &mut screen, &mut signals)
+                .apply_all_batches(inventory, &mut import, &mut screen, &mut signals)
                 .await;
             if screen.tally.has_changed_records() {
-                command_inventory::wait_for_cache_expiry(&self.settings).await;
+                command_inventory::wait_for_expiry_of_unshared_caches(&self.settings).await;
             }
             screen.print_applied_summary(&survey);
             applied?;
         } else {
-            screen.start_pass("comparing");
-            while let Some(report) = unless_interrupted(&mut signals, import.plan()).await? {
+            screen.reset_progress_for_pass("comparing");
+            while let Some(report) =
+                unless_interrupted(&mut signals, import.plan_next_batch()).await?
+            {
                 screen.record_batch(&report);
                 if !self.apply {
                     screen.list_changes(&report);
@@ -123,7 +126,7 @@ impl Import {
     }
 
     /// Applies the batches one at a time. A signal stops the import only between batches.
-    async fn apply_all(
+    async fn apply_all_batches(
         &self,
         inventory: &Inventory,
         import: &mut files::Import<'_>,
@@ -133,12 +136,14 @@ impl Import {
         let mut last_applied = self.from_line.saturating_sub(1);
         let mut is_cache_reachable = true;
         loop {
-            let planned = unless_interrupted(signals, import.plan()).await;
-            let Some(mut report) = planned.with_context(|| self.stop_message(last_applied))? else {
+            let planned = unless_interrupted(signals, import.plan_next_batch()).await;
+            let Some(mut report) =
+                planned.with_context(|| self.stopped_after_line_message(last_applied))?
+            else {
                 return Ok(());
             };
             import.apply(&mut report).await.with_context(|| {
-                let stopped = self.stop_message(last_applied);
+                let stopped = self.stopped_after_line_message(last_applied);
                 let last = report.last_line;
                 format!("{stopped}; some rows up to line {last} may have been applied")
             })?;
@@ -153,7 +158,7 @@ impl Import {
         }
     }
 
-    fn stop_message(&self, line: u64) -> String {
+    fn stopped_after_line_message(&self, line: u64) -> String {
         let advice = match self.options.add {
             Some(_) => "run the same command again".to_owned(),
             None => format!("continue with --from-line {}", line + 1),

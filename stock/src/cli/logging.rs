@@ -47,7 +47,7 @@ pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsEr
 
 /// Prints an error in the configured log format, bypassing the log filter.
 pub(super) fn report_error(message: &str) {
-    if !is_json() {
+    if !is_log_format_json() {
         eprint_line(format_args!("stock: {message}"));
         return;
     }
@@ -62,7 +62,7 @@ pub(super) fn report_error(message: &str) {
 
 /// Whether the log format is JSON. Reads the flag and the variable directly, because the error to
 /// report may be that the settings failed to parse.
-pub(super) fn is_json() -> bool {
+pub(super) fn is_log_format_json() -> bool {
     let words: Vec<_> = std::env::args_os()
         .map(|word| word.to_string_lossy().into_owned())
         .collect();

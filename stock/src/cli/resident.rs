@@ -19,7 +19,7 @@ use crate::settings::{RepositoryKind, Settings};
 use crate::store::PageSize;
 
 /// The prefixes of the settings that these commands use.
-pub(super) const FLAG_PREFIXES: &[&str] =
+pub(super) const SHOWN_FLAG_PREFIXES: &[&str] =
     &["database", "migrate", "no-migrate", "redlock", "redis"];
 
 /// How long to wait for the remaining orders to be written from Redis to the database.
@@ -44,7 +44,7 @@ pub(crate) enum Residents {
     /// Lists resident records, and any accepted orders that the database later rejected.
     ///
     /// The exit status is 1 if the database rejected any order.
-    #[command(mut_args = show_only_settings(FLAG_PREFIXES))]
+    #[command(mut_args = show_only_settings(SHOWN_FLAG_PREFIXES))]
     List {
         #[command(flatten)]
         settings: Settings,
@@ -54,7 +54,7 @@ pub(crate) enum Residents {
     ///
     /// Stop all instances first, because an instance that is still selling a record makes it
     /// resident again.
-    #[command(mut_args = show_only_settings(FLAG_PREFIXES))]
+    #[command(mut_args = show_only_settings(SHOWN_FLAG_PREFIXES))]
     Release {
         /// Records to move, as VARIANT/WAREHOUSE [default: all].
         #[arg(value_name = "RECORD")]
@@ -88,7 +88,7 @@ impl Residents {
 /// `stock reconcile`.
 pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
     let instance = open_instance(settings).await?;
-    let comparison = compare(&instance).await;
+    let comparison = compare_redis_with_database(&instance).await;
     instance.close(WRITE_BACK_TIMEOUT).await;
     let Comparison {
         agree,
@@ -124,7 +124,7 @@ struct Comparison {
 }
 
 /// Compares all resident records, and prints what is wrong.
-async fn compare(instance: &Instance) -> anyhow::Result<Comparison> {
+async fn compare_redis_with_database(instance: &Instance) -> anyhow::Result<Comparison> {
     let resident = resident_repository(instance)?;
     resident.settle(WRITE_BACK_TIMEOUT).await?;
     let mut comparison = Comparison::default();
@@ -212,7 +212,7 @@ async fn release(instance: &Instance, named: &[StockKey], force: bool) -> anyhow
         );
     }
     if !force {
-        ensure_in_redis(resident, &keys).await?;
+        ensure_resident_in_this_redis(resident, &keys).await?;
     }
     let mut released = 0;
     for key in keys {
@@ -225,7 +225,10 @@ async fn release(instance: &Instance, named: &[StockKey], force: bool) -> anyhow
 
 /// Fails if one of these records may be resident in a different Redis, which could still hold
 /// waiting orders for it.
-async fn ensure_in_redis(resident: &Resident, keys: &[StockKey]) -> anyhow::Result<()> {
+async fn ensure_resident_in_this_redis(
+    resident: &Resident,
+    keys: &[StockKey],
+) -> anyhow::Result<()> {
     for &key in keys {
         let is_elsewhere = resident.is_missing_from_redis(key).await;
         anyhow::ensure!(

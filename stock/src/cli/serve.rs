@@ -45,7 +45,7 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
         _ = signals.next() => Ok(None),
     };
     let Ok(Some(instance)) = opened else {
-        listener.abandon().await;
+        listener.reject_waiting_and_close().await;
         return opened.map(|_| ExitCode::SUCCESS);
     };
     let instance = Arc::new(instance);
@@ -83,5 +83,5 @@ async fn open_instance(settings: &ServiceSettings) -> anyhow::Result<Instance> {
         lock_ttl: settings.lock_ttl,
         ..Config::from_settings(&settings.base, Mode::Service)?
     };
-    Instance::open_with(&config).await
+    Instance::open_with_config(&config).await
 }

@@ -21,7 +21,7 @@ impl CustomerRow {
     /// them. If neither sees the other's changes, both add the same revision, and the primary key
     /// rejects the slower one. The row belongs to neither a real order nor a real customer, so
     /// older versions never read it.
-    pub(crate) fn revision(order_id: &OrderId, position: u64) -> Self {
+    pub(crate) fn for_cart_revision(order_id: &OrderId, position: u64) -> Self {
         Self {
             order_id: order_id.cart_revisions_id(),
             position,

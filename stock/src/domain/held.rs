@@ -38,7 +38,7 @@ impl Held {
         })
     }
 
-    pub(super) fn is_part_of(self, levels: StockLevels) -> bool {
+    pub(super) fn fits_within_levels(self, levels: StockLevels) -> bool {
         self.locked <= levels.locked() && self.reserved <= levels.reserved()
     }
 

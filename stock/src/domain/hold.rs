@@ -95,11 +95,11 @@ impl Hold {
     /// [`Refusal::HoldChanged`]. `None` for a hold that does not expire.
     #[must_use]
     pub fn expire(&self) -> Option<Request> {
-        Self::expire_together(std::slice::from_ref(self))
+        Self::request_to_expire_all(std::slice::from_ref(self))
     }
 
     /// Like [`expire`](Self::expire), for several holds: all or nothing.
-    pub(crate) fn expire_together(holds: &[Self]) -> Option<Request> {
+    pub(crate) fn request_to_expire_all(holds: &[Self]) -> Option<Request> {
         let first = holds.first()?;
         let (id, ended_at) = (first.id?, first.ends_at()?);
         // For a single hold, put the number of locked units into the request id, as older versions
@@ -146,7 +146,7 @@ impl Hold {
         let mut held = hold
             .held
             .apply(operation, quantity)
-            .ok_or_else(|| hold.exceeded_error(operation, quantity))?;
+            .ok_or_else(|| hold.too_few_held_error(operation, quantity))?;
         if change.expired_at.is_some() && planted("holds-kept-when-over") {
             held = hold.held;
         }
@@ -173,7 +173,7 @@ impl Hold {
 
     /// Returns the error for a request that needs more units than the order holds, possibly because
     /// some have expired.
-    fn exceeded_error(&self, operation: Operation, quantity: u64) -> Refusal {
+    fn too_few_held_error(&self, operation: Operation, quantity: u64) -> Refusal {
         let order_id = self.order_id.clone();
         match operation {
             Operation::Unlock | Operation::Reserve if self.lapsed => {
@@ -207,7 +207,7 @@ impl Hold {
                 Some(hold) if hold.state == HoldState::Expired => Refusal::HoldExpired {
                     order_id: order_id.clone(),
                 },
-                Some(hold) => hold.exceeded_error(change.operation, change.quantity.get()),
+                Some(hold) => hold.too_few_held_error(change.operation, change.quantity.get()),
             });
         }
         Ok(Self {
@@ -236,7 +236,7 @@ pub(crate) fn apply_change(
     let (before, operation, quantity) = (row.record.levels, change.operation, change.quantity);
     let Some(order_id) = change.hold_of() else {
         let levels = before.apply(operation, quantity)?;
-        if row.held.is_part_of(levels) {
+        if row.held.fits_within_levels(levels) {
             return Ok((levels, row.held, None));
         }
         let all = Held {
@@ -261,14 +261,14 @@ pub(crate) fn apply_change(
     // first check gives the more precise error. For example, if the order's lock has expired, both
     // checks fail, but only the hold shows that it expired.
     let hold = Hold::after_change(hold, row.record.id, order_id, change)?;
-    if change.is_extension() {
+    if change.only_sets_expiry() {
         return Ok((before, row.held, Some(hold)));
     }
     let levels = before.apply(operation, quantity)?;
     let held = row
         .held
         .apply(operation, quantity.get())
-        .filter(|held| held.is_part_of(levels));
+        .filter(|held| held.fits_within_levels(levels));
     // `row.held` is the sum of the units that all orders hold in this record. Report an overflow if
     // the change cannot be applied to that sum. Only a damaged row causes this, because the sum
     // includes this order's hold, which has just passed the same change.

@@ -5,7 +5,8 @@
 //!
 //! A transaction may write only the holds of the records that it has locked. Suppose two units
 //! expire in warehouse 0, and the order locks one again in warehouse 1. The first hold keeps `lost
-//! = 2`, and the second gets `replaced = 1`. [`lost_units`] subtracts: one unit is still lost.
+//! = 2`, and the second gets `replaced = 1`. [`lost_units_per_hold`] subtracts: one unit is still
+//! lost.
 
 mod history;
 
@@ -99,7 +100,7 @@ impl HoldRow {
         }
         row.ordered = (row.ordered + units).min(MAX_INTEGER);
         if let Some(totals) = &mut row.totals {
-            let lost = lost_units(before);
+            let lost = lost_units_per_hold(before);
             let regained = units.min(lost.iter().sum());
             let own = regained.min(index.map_or(0, |index| lost[index]));
             totals.lost -= own;
@@ -135,7 +136,7 @@ impl HoldRow {
 
     /// Whether this hold affects the count of its variant's lost units, because it has lost or
     /// replaced some.
-    pub(crate) fn has_losses(&self) -> bool {
+    pub(crate) fn has_lost_or_replaced_units(&self) -> bool {
         self.totals
             .is_some_and(|totals| totals.lost > 0 || totals.replaced > 0)
     }
@@ -163,7 +164,7 @@ impl HoldTotals {
 
 /// The lost units of each hold. All `holds` belong to one order and one variant. Unknown totals
 /// count as 0.
-pub(super) fn lost_units(holds: &[&HoldRow]) -> Vec<u64> {
+pub(super) fn lost_units_per_hold(holds: &[&HoldRow]) -> Vec<u64> {
     let totals = |row: &HoldRow| row.totals.unwrap_or_default();
     let mut lost: Vec<_> = holds.iter().map(|row| totals(row).lost).collect();
     for (own, row) in holds.iter().enumerate() {

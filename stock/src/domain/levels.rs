@@ -73,7 +73,7 @@ impl StockLevels {
     }
 
     /// Returns the stock that would remain after removing `quantity` available units.
-    pub(crate) fn stock_without(self, quantity: Quantity) -> Result<Quantity, LevelsError> {
+    pub(crate) fn stock_after_removing(self, quantity: Quantity) -> Result<Quantity, LevelsError> {
         let quantity = quantity.get();
         if quantity > self.available {
             return Err(LevelsError::InsufficientStock {

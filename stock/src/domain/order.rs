@@ -165,7 +165,7 @@ impl OrderRequest {
     }
 
     /// Returns the record of each line, using the first warehouse that the line names.
-    pub(crate) fn line_keys(&self) -> Vec<StockKey> {
+    pub(crate) fn first_key_of_each_line(&self) -> Vec<StockKey> {
         let lines = match &self.verb {
             Verb::Lock { lines, .. } => lines,
             _ => self.lines.as_deref().unwrap_or_default(),

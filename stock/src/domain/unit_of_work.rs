@@ -84,13 +84,17 @@ impl UnitOfWork {
 
     /// Applies a request completely or not at all. If it was applied before, it changes nothing and
     /// gets its first response.
-    pub(crate) fn decide(&mut self, request: &Request) -> Result<FullAnswer, RejectionWithLine> {
+    pub(crate) fn apply_or_replay(
+        &mut self,
+        request: &Request,
+    ) -> Result<FullAnswer, RejectionWithLine> {
         let request_id = request.request_id.clone();
         let known = self.entries_by_request.get(&request_id).cloned();
         let replayed = known.is_some();
         let (entries, records) = match known {
             Some(entries) => {
-                let records = self.replay_records(request, &self.entries[entries.clone()])?;
+                let records =
+                    self.rebuild_records_from_log(request, &self.entries[entries.clone()])?;
                 (entries, records)
             }
             None => {
@@ -120,7 +124,7 @@ impl UnitOfWork {
     /// Works out what a new request would change, without modifying the state.
     fn draft_edits(&self, request: &Request) -> Result<Edits, RejectionWithLine> {
         for (line, change) in request.changes.iter().enumerate() {
-            self.check_preconditions(change)
+            self.check_expected_version_and_stock(change)
                 .map_err(|rejection| rejection.at_line(line))?;
         }
         let mut draft = Draft::new(&self.state, request);
@@ -174,7 +178,7 @@ impl UnitOfWork {
     }
 
     /// Checks that the record has the version and the stock that the caller expects.
-    fn check_preconditions(&self, change: &Change) -> Result<(), Rejection> {
+    fn check_expected_version_and_stock(&self, change: &Change) -> Result<(), Rejection> {
         let key = change.key;
         // Skip the check if the record is missing. Applying the change reports that error later.
         let Some(TrackedRow {
@@ -198,7 +202,7 @@ impl UnitOfWork {
 
     /// Rebuilds the records of the original response from the log entries that have this request's
     /// id.
-    fn replay_records(
+    fn rebuild_records_from_log(
         &self,
         request: &Request,
         entries: &[FullEntry],
@@ -245,20 +249,25 @@ fn apply_to_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejec
             draft.finish_order_lock(order)?;
         }
         OrderKind::Replace { .. } => draft.replace_cart(order)?,
-        OrderKind::Move { lines, .. } if lines.is_empty() => change_all_holds(draft, order)?,
+        OrderKind::Move { lines, .. } if lines.is_empty() => {
+            move_or_extend_all_holds(draft, order)?
+        }
         OrderKind::Move { .. } | OrderKind::Return { .. } => draft.move_lines(order)?,
-        OrderKind::Extend { .. } => change_all_holds(draft, order)?,
+        OrderKind::Extend { .. } => move_or_extend_all_holds(draft, order)?,
         OrderKind::Cancel => draft.cancel(order)?,
     }
     match customer {
-        Some(customer) => draft.check_limits(&order.order_id, &customer),
+        Some(customer) => draft.check_and_record_purchase_limits(&order.order_id, &customer),
         None => Ok(()),
     }
 }
 
 /// Moves or extends all units that the order holds now.
-fn change_all_holds(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), RejectionWithLine> {
-    let changes = order.changes_of_holds(&draft.holds_of(&order.order_id))?;
+fn move_or_extend_all_holds(
+    draft: &mut Draft<'_>,
+    order: &WholeOrder,
+) -> Result<(), RejectionWithLine> {
+    let changes = order.changes_derived_from_holds(&draft.holds_of(&order.order_id))?;
     let needed = changes.iter().map(|change| change.key);
     order.require_rows_locked(&draft.request.keys(), needed)?;
     apply_all(draft, &changes)
@@ -284,7 +293,7 @@ fn is_retry(request: &Request, entries: &[FullEntry]) -> bool {
             asked.is_some_and(|asked| asked.ends_with(fingerprint))
         }
         None => entry.matches(
-            &order.hold_change(entry.change.key, entry.change.quantity),
+            &order.change_for_hold(entry.change.key, entry.change.quantity),
             None,
         ),
     })

@@ -32,9 +32,9 @@ use super::waits::Wait;
 use crate::domain::operation::StockKey;
 use crate::domain::unit_of_work::Rejection;
 use crate::failpoint;
-use crate::store::LockWait;
+use crate::store::RowLockWait;
 use crate::store::conflict::ConflictCause;
-use crate::timing::FORWARDED_LEASE_TIMEOUT;
+use crate::timing::FORWARDED_LEASE_WAIT_TIMEOUT;
 
 /// The maximum number of changes in one transaction. A larger transaction would take longer without
 /// raising throughput.
@@ -51,7 +51,7 @@ const MAX_WAITING_JOBS: usize = 32_768;
 const GATHER_TIMEOUT: Duration = Duration::from_micros(200);
 
 /// A job fails when it has lost this many leases.
-const MAX_LOST_LEASES: u32 = 3;
+const MAX_LOST_LEASES_PER_JOB: u32 = 3;
 
 /// How often the loop checks for unused leases and overdue jobs when nothing else wakes it.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_millis(5);
@@ -60,8 +60,8 @@ const HOUSEKEEPING_INTERVAL: Duration = Duration::from_millis(5);
 struct SelectedJobs {
     jobs: Vec<QueuedJob>,
     leases: Leases,
-    /// [`LockWait::None`] for a retry of stuck rows.
-    lock_wait: LockWait,
+    /// [`RowLockWait::None`] for a retry of stuck rows.
+    lock_wait: RowLockWait,
 }
 
 /// Which waiting jobs a transaction takes.
@@ -120,25 +120,25 @@ impl CommitLoop {
                 },
                 Some(response) = self.leases.next_response() => self.handle_lease_response(response),
                 () = closing.cancelled(), if !self.is_closing => {
-                    self.receive_all();
+                    self.enqueue_arrived_jobs();
                     self.is_closing = true;
                 }
                 queued = self.arrivals.recv(), if !self.is_closing => match queued {
-                    Some(queued) => self.receive(queued),
+                    Some(queued) => self.enqueue_or_reject(queued),
                     None => self.is_closing = true,
                 },
                 _ = tick.tick(), if !self.waiting.is_empty() || !self.leases.table.is_empty() => self.reject_overdue_jobs(),
             }
             if self.transaction.is_empty() {
-                self.gather_jobs().await;
+                self.wait_briefly_for_more_jobs().await;
                 self.start_transaction();
             }
-            self.leases.send_requests();
+            self.leases.request_wanted_leases();
         }
         self.close().await;
     }
 
-    fn receive(&mut self, mut queued: QueuedJob) {
+    fn enqueue_or_reject(&mut self, mut queued: QueuedJob) {
         if self.waiting.len() >= MAX_WAITING_JOBS {
             self.runner.meters.overloaded.increment(1);
             return queued.finish(Err(RepositoryError::Overloaded.into()));
@@ -154,11 +154,11 @@ impl CommitLoop {
         self.waiting.push(queued);
     }
 
-    fn receive_all(&mut self) {
+    fn enqueue_arrived_jobs(&mut self) {
         while !self.is_closing
             && let Ok(queued) = self.arrivals.try_recv()
         {
-            self.receive(queued);
+            self.enqueue_or_reject(queued);
         }
     }
 
@@ -172,13 +172,13 @@ impl CommitLoop {
 
     /// Receives new jobs until the queue has as many as the last transaction had, or until
     /// `GATHER_TIMEOUT` has passed.
-    async fn gather_jobs(&mut self) {
+    async fn wait_briefly_for_more_jobs(&mut self) {
         let started = Instant::now();
         loop {
-            while let Some(response) = self.leases.ready_response() {
+            while let Some(response) = self.leases.try_next_response() {
                 self.handle_lease_response(response);
             }
-            self.receive_all();
+            self.enqueue_arrived_jobs();
             if self.waiting.len() >= self.last_job_count || started.elapsed() >= GATHER_TIMEOUT {
                 return;
             }
@@ -206,12 +206,12 @@ impl CommitLoop {
     /// else the remaining ones.
     fn select_jobs(&mut self, now: Instant) -> SelectedJobs {
         if self.stuck_rows.start_retry_if_due(now) {
-            let retry = self.take_jobs(JobFilter::WithStuckRows, now);
+            let retry = self.take_jobs_that_can_begin(JobFilter::WithStuckRows, now);
             if !retry.jobs.is_empty() {
                 return retry;
             }
         }
-        let selection = self.take_jobs(JobFilter::WithoutStuckRows, now);
+        let selection = self.take_jobs_that_can_begin(JobFilter::WithoutStuckRows, now);
         self.last_job_count = selection.jobs.len();
         let is_needed = |key| {
             let mut waiting = self.waiting.iter();
@@ -223,12 +223,12 @@ impl CommitLoop {
 
     /// Dequeues the jobs that can begin now: either the jobs with a stuck row, or the jobs without.
     /// Drops cancelled jobs, and fails forwarded jobs that would have to wait long.
-    fn take_jobs(&mut self, filter: JobFilter, now: Instant) -> SelectedJobs {
+    fn take_jobs_that_can_begin(&mut self, filter: JobFilter, now: Instant) -> SelectedJobs {
         let mut jobs = Vec::new();
         let mut leases = Leases::new();
         let mut changes = 0;
         for queued in std::mem::take(&mut self.waiting) {
-            if !queued.is_awaited() {
+            if !queued.is_caller_waiting() {
                 continue;
             }
             let job_size = queued.job.estimated_changes();
@@ -247,7 +247,7 @@ impl CommitLoop {
             }
             match self.admit(&queued, &mut leases, now) {
                 Admission::WaitsForLease { since }
-                    if is_forwarded && now >= since + FORWARDED_LEASE_TIMEOUT =>
+                    if is_forwarded && now >= since + FORWARDED_LEASE_WAIT_TIMEOUT =>
                 {
                     queued.finish(Err(ConflictCause::NotStartedInTime.into()));
                 }
@@ -283,7 +283,7 @@ impl CommitLoop {
     /// Sends the results of a finished transaction to the callers. Jobs that could not begin go
     /// back to the front of the queue.
     fn finish_transaction(&mut self, finished: SelectedJobs, outcomes: Vec<JobOutcome>) {
-        let is_retry = finished.lock_wait == LockWait::None;
+        let is_retry = finished.lock_wait == RowLockWait::None;
         let mut tried = HashSet::new();
         let mut locked = RowVersions::new();
         let mut requeued = Vec::new();
@@ -294,7 +294,7 @@ impl CommitLoop {
             match outcome {
                 JobOutcome::Finished(result) => queued.finish(result),
                 JobOutcome::NeedsLease { fence_floor, error } => {
-                    if self.replace_lease(&mut queued, fence_floor) {
+                    if self.try_request_newer_lease(&mut queued, fence_floor) {
                         requeued.push(queued);
                     } else {
                         queued.finish(Err(error.into()));
@@ -327,7 +327,7 @@ impl CommitLoop {
             let stuck = self
                 .stuck_rows
                 .finish_retry(&tried, &locked, Instant::now());
-            self.row_waiter.wait_for_one_of(&stuck);
+            self.row_waiter.spawn_wait_for_random_row(&stuck);
         } else {
             self.runner
                 .meters
@@ -339,9 +339,9 @@ impl CommitLoop {
 
     /// Requests a new lease with a token above `fence_floor`. Returns false if the job has lost too
     /// many leases, or if `fence_floor` is larger than the lock manager accepts.
-    fn replace_lease(&mut self, queued: &mut QueuedJob, fence_floor: u64) -> bool {
+    fn try_request_newer_lease(&mut self, queued: &mut QueuedJob, fence_floor: u64) -> bool {
         queued.lost_leases += 1;
-        if queued.lost_leases >= MAX_LOST_LEASES || fence_floor > redlock::MAX_FENCE_FLOOR {
+        if queued.lost_leases >= MAX_LOST_LEASES_PER_JOB || fence_floor > redlock::MAX_FENCE_FLOOR {
             return false;
         }
         if let Some(key) = queued.job.lease {
@@ -358,22 +358,24 @@ impl CommitLoop {
             // `asked_at` must ask again: a program outside this service may have taken the lease
             // since, and they must wait for such a holder.
             Some(LeaseResponse::HeldByInstance { asked_at }) => {
-                self.waive_lease(key, |queued| queued.job.arrived <= asked_at);
+                self.let_jobs_run_without_lease(key, |queued| queued.job.arrived <= asked_at);
             }
             Some(LeaseResponse::NoRecord) => {
                 // The record to be leased does not exist. A request for a whole order, such as a
                 // payment, names no record, so `key` was only a guess. Let it run without the
                 // lease: the transaction looks up the order's real records. All other jobs for this
                 // key fail with "not found".
-                self.waive_lease(key, |queued| {
+                self.let_jobs_run_without_lease(key, |queued| {
                     queued.job.request.derives_changes_from_holds()
                 });
-                self.fail_jobs(key, &Rejection::NotFound { key }.into(), |_| true);
+                self.fail_jobs_awaiting_lease(key, &Rejection::NotFound { key }.into(), |_| true);
             }
             Some(LeaseResponse::Failed(error)) => {
                 let may_wait = matches!(error, RepositoryError::LockContended { .. });
                 let now = Instant::now();
-                self.fail_jobs(key, &error, |queued| !may_wait || now >= queued.deadline);
+                self.fail_jobs_awaiting_lease(key, &error, |queued| {
+                    !may_wait || now >= queued.deadline
+                });
             }
             _ => {}
         }
@@ -381,7 +383,7 @@ impl CommitLoop {
 
     /// Lets the jobs that wait for the lease of `key` and match `applies` run without a lease,
     /// under row locks alone.
-    fn waive_lease(&mut self, key: StockKey, applies: impl Fn(&QueuedJob) -> bool) {
+    fn let_jobs_run_without_lease(&mut self, key: StockKey, applies: impl Fn(&QueuedJob) -> bool) {
         for queued in &mut self.waiting {
             if queued.job.lease == Some(key) && applies(queued) {
                 queued.job.lease = None;
@@ -390,7 +392,7 @@ impl CommitLoop {
     }
 
     /// Fails the jobs that wait for the lease of `key` and match `applies`.
-    fn fail_jobs(
+    fn fail_jobs_awaiting_lease(
         &mut self,
         key: StockKey,
         error: &RepositoryError,
@@ -414,13 +416,13 @@ impl CommitLoop {
 }
 
 /// How long a transaction with these jobs waits for locked rows.
-fn choose_lock_wait(filter: JobFilter, jobs: &[QueuedJob], now: Instant) -> LockWait {
+fn choose_lock_wait(filter: JobFilter, jobs: &[QueuedJob], now: Instant) -> RowLockWait {
     let has_waited = jobs.iter().any(|queued| queued.met_locked_rows);
     let has_time = jobs.iter().all(|queued| now < queued.deadline);
     match filter {
-        JobFilter::WithStuckRows => LockWait::None,
-        JobFilter::WithoutStuckRows if has_waited && has_time => LockWait::Medium,
-        JobFilter::WithoutStuckRows => LockWait::Short,
+        JobFilter::WithStuckRows => RowLockWait::None,
+        JobFilter::WithoutStuckRows if has_waited && has_time => RowLockWait::Medium,
+        JobFilter::WithoutStuckRows => RowLockWait::Short,
     }
 }
 

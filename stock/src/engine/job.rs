@@ -114,7 +114,7 @@ impl JobError {
     }
 
     /// Converts this error into the one that other crates see.
-    pub(crate) fn into_error(self) -> RepositoryError {
+    pub(crate) fn into_repository_error(self) -> RepositoryError {
         match self {
             Self::Rejected { rejection, .. } => rejection.into(),
             Self::NeedsRows { order_id, keys } => Rejection::OrderChanged { order_id, keys }.into(),

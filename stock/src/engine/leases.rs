@@ -56,7 +56,7 @@ impl LeaseKeeper {
     }
 
     /// Asks the lock nodes for the leases that the table wants.
-    pub(super) fn send_requests(&mut self) {
+    pub(super) fn request_wanted_leases(&mut self) {
         let Some(requester) = &self.requester else {
             return;
         };
@@ -74,7 +74,7 @@ impl LeaseKeeper {
     }
 
     /// Returns the result of a finished lease request, without waiting.
-    pub(super) fn ready_response(&mut self) -> Option<KeyedLeaseResponse> {
+    pub(super) fn try_next_response(&mut self) -> Option<KeyedLeaseResponse> {
         self.requests.try_join_next()?.ok()
     }
 
@@ -89,7 +89,7 @@ impl LeaseKeeper {
         match response {
             LeaseResponse::Granted(guard) => {
                 let is_contended = guard.was_contended();
-                self.table.grant(key, guard, is_contended, now);
+                self.table.store_granted(key, guard, is_contended, now);
                 self.record_quorum_success(now);
                 return None;
             }

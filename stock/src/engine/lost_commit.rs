@@ -12,7 +12,7 @@ use crate::store::{Store, StoreError};
 const LOG_SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The pause before the second search of the log. It grows with each search.
-const FIRST_SEARCH_DELAY: Duration = Duration::from_millis(5);
+const INITIAL_LOG_SEARCH_RETRY_DELAY: Duration = Duration::from_millis(5);
 
 /// Returns whether the transaction that wrote these entries was committed. `None` if the database
 /// does not respond in time.
@@ -38,7 +38,7 @@ pub(super) async fn check_if_committed(
                     tracing::debug!(error = %chain(&error), attempt, "cannot tell yet whether the commit succeeded");
                 }
             }
-            tokio::time::sleep(FIRST_SEARCH_DELAY * attempt.min(10)).await;
+            tokio::time::sleep(INITIAL_LOG_SEARCH_RETRY_DELAY * attempt.min(10)).await;
         }
         None
     };

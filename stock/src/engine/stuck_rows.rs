@@ -8,7 +8,7 @@ use rand::seq::IndexedRandom as _;
 use tokio::task::JoinSet;
 
 use crate::domain::operation::StockKey;
-use crate::store::{LockWait, Store};
+use crate::store::{RowLockWait, Store};
 
 /// The pause between two attempts to lock stuck rows.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
@@ -86,13 +86,15 @@ impl RowWaiter {
     /// Spawns a task that waits for the lock of a random row of `stuck`. Does nothing if such a
     /// task exists already. Also does nothing if the store has only one write connection, because
     /// the wait would block all other writes.
-    pub(super) fn wait_for_one_of(&mut self, stuck: &[StockKey]) {
+    pub(super) fn spawn_wait_for_random_row(&mut self, stuck: &[StockKey]) {
         let may_wait = self.task.is_empty() && self.store.has_several_write_connections();
         if may_wait && let Some(&key) = stuck.choose(&mut rand::rng()) {
             let store = self.store.clone();
             self.task.spawn(async move {
                 let mut transaction = store.begin().await.ok()?;
-                let rows = transaction.lock_rows_within(&[key], LockWait::Medium).await;
+                let rows = transaction
+                    .try_lock_rows_within(&[key], RowLockWait::Medium)
+                    .await;
                 transaction.rollback().await;
                 rows.ok()?.map(|_| key)
             });

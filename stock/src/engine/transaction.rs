@@ -33,20 +33,21 @@ use crate::domain::record::RowWrite;
 use crate::domain::unit_of_work::{Changeset, UnitOfWork};
 use crate::metrics::RepositoryMetrics;
 use crate::store::conflict::ConflictCause;
-use crate::store::{LockWait, LockedData, Store, StoreError, Transaction};
+use crate::store::{LockedData, RowLockWait, Store, StoreError, Transaction};
 use crate::timing::DEFAULT_LEASE_TTL;
 
 /// The pause before a job tries again after finding that another transaction has taken one of its
 /// unique keys.
 pub(super) const TAKEN_KEY_RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// The time limit for one search for taken keys (see [`StuckKeys`]). A search needs a read
-/// connection, and slow reads may be using all of them.
-const KEY_SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
+/// The time limit for one search for taken keys (see [`UncommittedUniqueKeys`]). A search needs a
+/// read connection, and slow reads may be using all of them.
+const TAKEN_KEY_SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How long transactions keep searching after the last taken key was seen. By then, the database
 /// server has closed the frozen process's idle session.
-const KEY_SEARCH_PERIOD: Duration = DEFAULT_LEASE_TTL.saturating_add(Duration::from_secs(1));
+const KEY_SEARCH_PERIOD_AFTER_CONFLICT: Duration =
+    DEFAULT_LEASE_TTL.saturating_add(Duration::from_secs(1));
 
 /// The leases that a transaction writes under.
 pub(super) type Leases = HashMap<StockKey, Lease>;
@@ -88,7 +89,7 @@ impl JobOutcome {
 pub(super) struct TransactionRunner {
     pub(super) store: Arc<Store>,
     pub(super) meters: RepositoryMetrics,
-    stuck_keys: StuckKeys,
+    stuck_keys: UncommittedUniqueKeys,
 }
 
 impl TransactionRunner {
@@ -96,7 +97,7 @@ impl TransactionRunner {
         Self {
             store,
             meters,
-            stuck_keys: StuckKeys::default(),
+            stuck_keys: UncommittedUniqueKeys::default(),
         }
     }
 
@@ -104,7 +105,7 @@ impl TransactionRunner {
     pub(super) async fn run(
         &self,
         jobs: impl IntoIterator<Item = &Job>,
-        lock_wait: LockWait,
+        lock_wait: RowLockWait,
         leases: &Leases,
     ) -> Vec<JobOutcome> {
         let mut members: Vec<_> = jobs
@@ -148,8 +149,8 @@ struct BatchMember<'j> {
 struct Batch<'a, 'j> {
     store: &'a Store,
     meters: &'a RepositoryMetrics,
-    stuck_keys: &'a StuckKeys,
-    lock_wait: LockWait,
+    stuck_keys: &'a UncommittedUniqueKeys,
+    lock_wait: RowLockWait,
     leases: &'a Leases,
     members: Vec<&'a mut BatchMember<'j>>,
     /// How many transactions of this batch have ended in a conflict.
@@ -159,7 +160,7 @@ struct Batch<'a, 'j> {
 impl Batch<'_, '_> {
     /// Runs one transaction. Returns the results of the jobs that are still in the batch.
     async fn run_transaction(&mut self) -> Result<Vec<JobResult>, StoreError> {
-        self.record_wait(Wait::Connection);
+        self.begin_wait_for_all_jobs(Wait::Connection);
         let mut transaction = steps_in_use::begin(self).await?;
         let (results, entries) = match self.lock_and_write(&mut transaction).await {
             Ok((results, Some(entries))) => (results, entries),
@@ -168,7 +169,7 @@ impl Batch<'_, '_> {
                 return rejected_or_failed.map(|(results, _)| results);
             }
         };
-        self.record_wait(Wait::Commit);
+        self.begin_wait_for_all_jobs(Wait::Commit);
         match steps_in_use::commit(self, transaction).await {
             Ok(()) => {}
             // Return the plain error if the transaction has changed no stock, because then it does
@@ -192,7 +193,7 @@ impl Batch<'_, '_> {
         if !entries.is_empty() {
             self.meters.batch_sizes.record(self.members.len() as f64);
         }
-        self.record_wait(Wait::Database);
+        self.begin_wait_for_all_jobs(Wait::Database);
         Ok(results)
     }
 
@@ -202,9 +203,9 @@ impl Batch<'_, '_> {
         &mut self,
         transaction: &mut Transaction,
     ) -> Result<(Vec<JobResult>, Option<Vec<FullEntry>>), StoreError> {
-        self.record_wait(Wait::Rows);
+        self.begin_wait_for_all_jobs(Wait::Rows);
         let locked = steps_in_use::lock(self, transaction).await?;
-        self.record_wait(Wait::Database);
+        self.begin_wait_for_all_jobs(Wait::Database);
         if self.stuck_keys.may_exist(Instant::now()) {
             Box::pin(self.remove_jobs_with_taken_keys(&locked)).await;
         }
@@ -241,7 +242,7 @@ impl Batch<'_, '_> {
     async fn remove_jobs_with_taken_keys(&mut self, locked: &LockedData) {
         loop {
             let (_, changeset) = self.apply_in_memory(locked.clone());
-            let searching = timeout(KEY_SEARCH_TIMEOUT, self.store.taken_keys(&changeset));
+            let searching = timeout(TAKEN_KEY_SEARCH_TIMEOUT, self.store.taken_keys(&changeset));
             let Ok(Ok(taken)) = searching.await else {
                 return;
             };
@@ -271,7 +272,7 @@ impl Batch<'_, '_> {
         }
         work.put_logged_entries(locked.logged);
         let results = self.jobs().map(|job| {
-            work.decide(&job.request)
+            work.apply_or_replay(&job.request)
                 .map_err(|rejected| JobError::rejected(rejected, work.current_records(&job.keys)))
         });
         (results.collect(), work.into_changeset())
@@ -279,7 +280,7 @@ impl Batch<'_, '_> {
 
     /// Records what each job waits for from now on. The service logs these waits if a request is
     /// slow.
-    fn record_wait(&self, wait: Wait) {
+    fn begin_wait_for_all_jobs(&self, wait: Wait) {
         self.jobs().for_each(|job| job.waits.begin(wait));
     }
 
@@ -289,7 +290,7 @@ impl Batch<'_, '_> {
 
     /// Returns the fence value that the first forwarded job expects. After the first round trip,
     /// all forwarded jobs that remain in the batch expect the same value.
-    fn forwarding_fence(&self) -> Option<u64> {
+    fn expected_forwarding_fence(&self) -> Option<u64> {
         self.jobs().find_map(|job| Some(job.forwarded?.fence))
     }
 
@@ -322,12 +323,12 @@ impl Batch<'_, '_> {
 /// transaction, and tries again later. The search costs a round trip, so transactions stop
 /// searching once the frozen transaction is certain to have ended.
 #[derive(Debug, Default)]
-struct StuckKeys {
+struct UncommittedUniqueKeys {
     /// When a transaction last ran into a unique key that another transaction had inserted.
     last_conflict_at: Mutex<Option<Instant>>,
 }
 
-impl StuckKeys {
+impl UncommittedUniqueKeys {
     /// Notes that an insert has timed out, or that a search has found a taken key.
     fn record_conflict(&self, now: Instant) {
         *self.last_conflict_at.lock() = Some(now);
@@ -337,7 +338,7 @@ impl StuckKeys {
     fn may_exist(&self, now: Instant) -> bool {
         self.last_conflict_at
             .lock()
-            .is_some_and(|at| now < at + KEY_SEARCH_PERIOD)
+            .is_some_and(|at| now < at + KEY_SEARCH_PERIOD_AFTER_CONFLICT)
     }
 }
 
@@ -354,7 +355,7 @@ mod tests {
 
     #[test]
     fn checks_for_stuck_unique_keys_run_from_a_conflict_until_the_session_timeout() {
-        let keys = StuckKeys::default();
+        let keys = UncommittedUniqueKeys::default();
         let start = Instant::now();
         assert!(!keys.may_exist(start));
         keys.record_conflict(start);

@@ -36,11 +36,11 @@ pub(crate) enum Wait {
 
 /// The waits of one request. Clones share them. `Waits::default()` records nothing.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Waits(Option<Arc<Mutex<Timeline>>>);
+pub(crate) struct Waits(Option<Arc<Mutex<WaitTimeline>>>);
 
 /// What a request has done so far.
 #[derive(Debug, Clone)]
-pub(crate) struct Timeline {
+pub(crate) struct WaitTimeline {
     /// `None` until the request has become a job.
     pub(crate) request: Option<Arc<Request>>,
     /// The record whose row was stuck, or else the first record of the job.
@@ -53,7 +53,7 @@ pub(crate) struct Timeline {
 impl Waits {
     /// Starts a timeline. The first wait is for the client to send the request's body.
     pub(crate) fn start(now: Instant) -> Self {
-        Self(Some(Arc::new(Mutex::new(Timeline {
+        Self(Some(Arc::new(Mutex::new(WaitTimeline {
             request: None,
             record: None,
             totals: Vec::new(),
@@ -89,20 +89,20 @@ impl Waits {
     }
 
     /// Returns the waits up to now.
-    pub(crate) fn timeline(&self, now: Instant) -> Option<Timeline> {
+    pub(crate) fn timeline(&self, now: Instant) -> Option<WaitTimeline> {
         let mut timeline = self.0.as_ref()?.lock().clone();
         timeline.switch_to(timeline.current_wait, now);
         Some(timeline)
     }
 
-    fn update(&self, change: impl FnOnce(&mut Timeline)) {
+    fn update(&self, change: impl FnOnce(&mut WaitTimeline)) {
         if let Some(timeline) = &self.0 {
             change(&mut timeline.lock());
         }
     }
 }
 
-impl Timeline {
+impl WaitTimeline {
     /// Lists the waits, the longest first: `rows 20.4 s, commit 0.6 s`.
     pub(crate) fn summary(&self) -> String {
         let mut totals = self.totals.clone();

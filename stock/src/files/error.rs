@@ -41,7 +41,7 @@ pub(crate) enum FileError {
 
 /// A message about one row.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Problem {
+pub(crate) struct RowProblem {
     /// The 1-based number of the line on which the row starts.
     pub(crate) line: u64,
     /// The header of the column. `None` if the message concerns the whole row.
@@ -49,13 +49,13 @@ pub(crate) struct Problem {
     pub(crate) value: String,
     pub(crate) cause: String,
     /// Set for a warning whose cause differs from row to row.
-    pub(crate) topic: Option<Topic>,
+    pub(crate) topic: Option<WarningTopic>,
 }
 
 /// Groups warnings of the same kind whose texts differ because each mentions a different record or
 /// line. If a topic has many warnings, they are merged into one message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Topic {
+pub(crate) enum WarningTopic {
     SimilarRow,
     SecondProduct,
     Shortage,
@@ -65,14 +65,14 @@ pub(crate) enum Topic {
     ShippedUnits,
 }
 
-impl Problem {
-    pub(super) fn with_topic(mut self, topic: Topic) -> Self {
+impl RowProblem {
+    pub(super) fn with_topic(mut self, topic: WarningTopic) -> Self {
         self.topic = Some(topic);
         self
     }
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for RowProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "line {}", self.line)?;
         if let Some(column) = &self.column {

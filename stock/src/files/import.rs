@@ -24,9 +24,9 @@ use self::batches::{BatchReader, ResolvedRow};
 use self::delivery::BookedUnits;
 pub(crate) use self::plan::RowOutcome;
 use self::repeats::{RowRelation, contradiction_problem};
-pub(crate) use self::survey::Survey;
-use super::error::{Problem, Topic};
-use super::read::columns::Role;
+pub(crate) use self::survey::FirstPassFindings;
+use super::error::{RowProblem, WarningTopic};
+use super::read::columns::ColumnRole;
 use super::read::file::StockFile;
 use super::read::options::Absent;
 use super::read::rows::RowEntry;
@@ -42,7 +42,7 @@ const MAX_CONCURRENT_LOG_READS: usize = 8;
 pub(crate) struct Import<'a> {
     inventory: &'a Inventory,
     file: &'a StockFile,
-    survey: &'a Survey,
+    survey: &'a FirstPassFindings,
     batches: BatchReader<'a>,
     /// The records whose available units are still to be removed.
     absent: Chunks<'a, StockKey>,
@@ -53,7 +53,7 @@ pub(crate) struct Import<'a> {
 #[derive(Debug)]
 pub(crate) struct BatchReport {
     pub(crate) outcomes: Vec<RowOutcome>,
-    pub(crate) warnings: Vec<Problem>,
+    pub(crate) warnings: Vec<RowProblem>,
     /// The line number of the last row read so far.
     pub(crate) last_line: u64,
 }
@@ -62,7 +62,7 @@ impl<'a> Import<'a> {
     pub(crate) fn new(
         inventory: &'a Inventory,
         file: &'a StockFile,
-        survey: &'a Survey,
+        survey: &'a FirstPassFindings,
     ) -> anyhow::Result<Self> {
         let absent: &[StockKey] = match (file.options.absent, survey.unreadable) {
             (Absent::Zero, None) => &survey.stock.absent,
@@ -79,7 +79,7 @@ impl<'a> Import<'a> {
     }
 
     /// Plans the next batch without changing anything. Returns `None` when no batches are left.
-    pub(crate) async fn plan(&mut self) -> anyhow::Result<Option<BatchReport>> {
+    pub(crate) async fn plan_next_batch(&mut self) -> anyhow::Result<Option<BatchReport>> {
         if let Some(batch) = self.batches.next(self.survey.from_line).await? {
             self.last_line = batch.entries.last().map_or(0, |entry| entry.line);
             return Ok(Some(self.plan_rows(batch.entries).await?));
@@ -98,7 +98,8 @@ impl<'a> Import<'a> {
     /// Applies the planned changes, and marks the rows that the database rejects as refused. If
     /// this fails, some of the changes may already have been applied.
     pub(crate) async fn apply(&self, report: &mut BatchReport) -> anyhow::Result<()> {
-        let shortages = writer::write(self.inventory, self.file, &mut report.outcomes).await?;
+        let shortages =
+            writer::apply_outcomes(self.inventory, self.file, &mut report.outcomes).await?;
         report.warnings.extend(shortages);
         Ok(())
     }
@@ -111,9 +112,9 @@ impl<'a> Import<'a> {
         for entry in &mut entries {
             warnings.append(&mut entry.warnings);
             warnings.extend(self.similar_row_warning(entry));
-            warnings.extend(warnings::second_product(entry, self.file));
+            warnings.extend(warnings::second_product_warning(entry, self.file));
         }
-        let booked = self.read_booked(&entries).await?;
+        let booked = self.read_already_booked_units(&entries).await?;
         let outcomes = stream::iter(entries).map(|entry| self.plan_row(entry, &booked));
         let outcomes: Vec<_> = outcomes
             .buffered(MAX_CONCURRENT_LOG_READS)
@@ -131,13 +132,16 @@ impl<'a> Import<'a> {
         })
     }
 
-    async fn read_booked(&self, entries: &[RowEntry<ResolvedRow>]) -> Result<BookedUnits, Error> {
+    async fn read_already_booked_units(
+        &self,
+        entries: &[RowEntry<ResolvedRow>],
+    ) -> Result<BookedUnits, Error> {
         let Some(delivery) = &self.file.options.add else {
             return Ok(BookedUnits::default());
         };
         let keys = entries
             .iter()
-            .filter_map(|entry| Some(entry.row()?.record?.key));
+            .filter_map(|entry| Some(entry.valid_row()?.record?.key));
         BookedUnits::read(self.inventory, delivery, keys).await
     }
 
@@ -162,7 +166,7 @@ impl<'a> Import<'a> {
             Some(&RowRelation::Contradiction { other, role }) => {
                 Err(contradiction_problem(&resolved.row, other, role, self.file))
             }
-            Some(RowRelation::Total(units)) => units.apply_to(&mut resolved.row, columns),
+            Some(RowRelation::Total(units)) => units.overwrite_units_of(&mut resolved.row, columns),
             None => Ok(()),
         };
         if let Err(problem) = checked {
@@ -180,24 +184,24 @@ impl<'a> Import<'a> {
             resolved.row.quantity = None;
             resolved.row.expected = None;
         }
-        plan::decide(self.inventory, self.file, resolved).await
+        plan::decide_row_outcome(self.inventory, self.file, resolved).await
     }
 
     /// Warns about a row that is treated as a duplicate but may list additional units, for example
     /// from another shelf.
-    fn similar_row_warning(&self, entry: &RowEntry<ResolvedRow>) -> Option<Problem> {
+    fn similar_row_warning(&self, entry: &RowEntry<ResolvedRow>) -> Option<RowProblem> {
         let RowRelation::Similar { first } = self.survey.relations.get(&entry.line)? else {
             return None;
         };
-        let row = &entry.row()?.row;
+        let row = &entry.valid_row()?.row;
         let units = row.quantity.or(row.expected)?;
         let cause = format!(
             "line {first} also has {}, but differs in other cells, and the quantity counts only \
              once. {}",
             row.name,
-            self.file.advice_for_repeats()
+            self.file.advice_for_repeated_skus()
         );
-        let warning = row.problem(self.file.columns(), Role::Quantity, cause);
-        (units.get() > 0).then(|| warning.with_topic(Topic::SimilarRow))
+        let warning = row.problem_in_column(self.file.columns(), ColumnRole::Quantity, cause);
+        (units.get() > 0).then(|| warning.with_topic(WarningTopic::SimilarRow))
     }
 }

@@ -23,7 +23,7 @@ pub(crate) struct ListenerInfo {
 }
 
 impl ListenerInfo {
-    pub(super) async fn endpoint(&self, config: &Config) -> anyhow::Result<Endpoint> {
+    pub(super) async fn endpoint_to_advertise(&self, config: &Config) -> anyhow::Result<Endpoint> {
         let address = match &self.address {
             Some(address) => address.clone(),
             None if self.bound.ip().is_unspecified() => {
@@ -60,7 +60,7 @@ impl ListenerInfo {
             DatabaseUrl::MySql(url) if url.options.get_socket().is_some() => {
                 (Vec::new(), Some(loopback))
             }
-            DatabaseUrl::MySql(url) => (url.hosts(), None),
+            DatabaseUrl::MySql(url) => (url.connect_options_per_host(), None),
         };
         let hosts = hosts
             .iter()
@@ -70,7 +70,7 @@ impl ListenerInfo {
                 config
                     .node_urls()
                     .iter()
-                    .filter_map(|url| node_address(url)),
+                    .filter_map(|url| lock_node_host_and_port(url)),
             )
             .collect();
         for (host, port) in servers {
@@ -107,7 +107,7 @@ impl ListenerInfo {
 
 /// The host and the port of a lock node, or of the first server in its URL. `None` for a Unix
 /// socket.
-fn node_address(url: &str) -> Option<(String, u16)> {
+fn lock_node_host_and_port(url: &str) -> Option<(String, u16)> {
     let (_, rest) = url.split_once("://")?;
     let hosts = rest.split(['/', '?']).next()?.rsplit('@').next()?;
     let url = Url::parse(&format!("redis://{}", hosts.split(',').next()?)).ok()?;
@@ -133,7 +133,7 @@ mod tests {
             ("unix:///run/redis.sock", None),
         ] {
             let expected = expected.map(|(host, port)| (host.to_owned(), port));
-            assert_eq!(node_address(url), expected, "{url}");
+            assert_eq!(lock_node_host_and_port(url), expected, "{url}");
         }
     }
 }

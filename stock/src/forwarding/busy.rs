@@ -16,11 +16,11 @@ const COUNT_HALF_LIFE: Duration = Duration::from_secs(1);
 
 /// The request count at which a record becomes busy. A single order with its payment and a retry
 /// stays below it.
-const BUSY_THRESHOLD: u32 = 4;
+const BUSY_REQUEST_COUNT: u32 = 4;
 
 /// A request is *mixed* if it has both a busy record and a quiet one. Once one in this many
 /// requests is mixed, requests for quiet records are forwarded too.
-const MIXED_SHARE_DIVISOR: u32 = 10;
+const FORWARD_ALL_IF_MIXED_ONE_IN: u32 = 10;
 
 /// The counts of recent requests.
 #[derive(Debug)]
@@ -42,26 +42,28 @@ impl BusyRecords {
     }
 
     /// Counts a request for these records. Returns whether the request should run at the writer.
-    pub(super) fn note_request(&mut self, keys: &[StockKey], now: Instant) -> bool {
+    pub(super) fn count_and_should_forward(&mut self, keys: &[StockKey], now: Instant) -> bool {
         self.decay(now);
         let mut busy = 0;
         for key in keys {
             let count = self.counts.entry(*key).or_default();
             *count += 1;
-            busy += usize::from(*count >= BUSY_THRESHOLD);
+            busy += usize::from(*count >= BUSY_REQUEST_COUNT);
         }
         self.requests += 1;
         self.mixed_requests += u32::from(0 < busy && busy < keys.len());
-        busy > 0 || self.mixed_requests >= BUSY_THRESHOLD.max(self.requests / MIXED_SHARE_DIVISOR)
+        busy > 0
+            || self.mixed_requests
+                >= BUSY_REQUEST_COUNT.max(self.requests / FORWARD_ALL_IF_MIXED_ONE_IN)
     }
 
     /// The busy records, the busiest first.
-    pub(super) fn list(&mut self, now: Instant) -> Vec<StockKey> {
+    pub(super) fn busiest_first(&mut self, now: Instant) -> Vec<StockKey> {
         self.decay(now);
         let mut busy: Vec<_> = self
             .counts
             .iter()
-            .filter(|(_, count)| **count >= BUSY_THRESHOLD)
+            .filter(|(_, count)| **count >= BUSY_REQUEST_COUNT)
             .collect();
         busy.sort_unstable_by_key(|(key, count)| (std::cmp::Reverse(**count), **key));
         busy.into_iter().map(|(key, _)| *key).collect()
@@ -96,12 +98,13 @@ mod tests {
         let now = Instant::now();
         let mut records = BusyRecords::new(now);
         for cold in 1..1_000 {
-            assert!(!records.note_request(&keys([cold]), now));
+            assert!(!records.count_and_should_forward(&keys([cold]), now));
         }
-        let baskets = (1_000..1_010).map(|cold| records.note_request(&keys([0, cold]), now));
+        let baskets =
+            (1_000..1_010).map(|cold| records.count_and_should_forward(&keys([0, cold]), now));
         let baskets = Vec::from_iter(baskets);
         assert!(!baskets[0] && baskets[9], "{baskets:?}");
-        assert_eq!(records.list(now), keys([0]));
+        assert_eq!(records.busiest_first(now), keys([0]));
     }
 
     #[test]
@@ -110,9 +113,13 @@ mod tests {
         for is_mixed in [false, true] {
             let mut records = BusyRecords::new(now);
             for quiet in 1..100 {
-                records.note_request(&keys([0, quiet])[..1 + usize::from(is_mixed)], now);
+                records
+                    .count_and_should_forward(&keys([0, quiet])[..1 + usize::from(is_mixed)], now);
             }
-            assert_eq!(records.note_request(&keys([100]), now), is_mixed);
+            assert_eq!(
+                records.count_and_should_forward(&keys([100]), now),
+                is_mixed
+            );
         }
     }
 
@@ -121,7 +128,9 @@ mod tests {
         let start = Instant::now();
         let mut records = BusyRecords::new(start);
         for second in 0..100 {
-            assert!(!records.note_request(&keys([1, 2]), start + second * COUNT_HALF_LIFE));
+            assert!(
+                !records.count_and_should_forward(&keys([1, 2]), start + second * COUNT_HALF_LIFE)
+            );
         }
     }
 
@@ -130,8 +139,8 @@ mod tests {
         let start = Instant::now();
         let mut records = BusyRecords::new(start);
         for _ in 0..10_000 {
-            records.note_request(&keys([1]), start);
+            records.count_and_should_forward(&keys([1]), start);
         }
-        assert!(!records.note_request(&keys([1]), start + 60 * COUNT_HALF_LIFE));
+        assert!(!records.count_and_should_forward(&keys([1]), start + 60 * COUNT_HALF_LIFE));
     }
 }

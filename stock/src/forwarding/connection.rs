@@ -50,7 +50,7 @@ impl Connection {
             .await?;
         let proof = String::from_utf8_lossy(&proof);
         ensure!(
-            Assertion::Proof { challenge }.signer(&proof) == Some(writer),
+            Assertion::Proof { challenge }.verified_signer(&proof) == Some(writer),
             "a different program is responding at the writer's address"
         );
         connection.credential = member.identity.sign(Assertion::Forward { writer });
@@ -76,7 +76,7 @@ impl Connection {
     }
 
     /// Sends a list of jobs, and returns the list of replies.
-    pub(super) async fn exchange(&mut self, message: Vec<u8>) -> anyhow::Result<Bytes> {
+    pub(super) async fn post_jobs(&mut self, message: Vec<u8>) -> anyhow::Result<Bytes> {
         self.post(JOBS_PATH, message).await
     }
 

@@ -28,11 +28,11 @@ use crate::error_chain::chain;
 use crate::metrics::GaugeIncrement;
 use crate::repository::RepositoryError;
 use crate::store::StoreError;
-use crate::timing::{ELECTION_INTERVAL, RESIGNATION_PERIOD};
+use crate::timing::{ELECTION_PAUSE_AFTER_FAILED_COMMIT, WRITER_ELECTION_POLL_INTERVAL};
 
 /// After this long without a request for a busy record, the writer releases its lease, and any
 /// other instance forgets who the writer is.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+const WRITER_IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long the shop number is cached. A database restore can change the number, and instances with
 /// different numbers would elect two writers.
@@ -74,7 +74,7 @@ impl Election {
 
     /// Notes a request for a busy record. That starts an election, or keeps the writer from
     /// releasing its lease as idle.
-    pub(super) fn note_work(&self) {
+    pub(super) fn note_busy_record_request(&self) {
         self.work.notify_one();
     }
 
@@ -90,7 +90,8 @@ impl Election {
         let Err(JobError::Error(error)) = result else {
             return;
         };
-        let is_denied = matches!(error, RepositoryError::Store(error) if error.is_denied());
+        let is_denied =
+            matches!(error, RepositoryError::Store(error) if error.is_missing_privilege());
         if is_denied || cannot_commit.contains(&error.code()) {
             self.resign();
         }
@@ -120,10 +121,13 @@ impl Election {
     /// Finds the writer or becomes it, and waits until the next election is due. Returns whether
     /// there is still work.
     async fn run_election(&self, candidate: &mut Candidate) -> bool {
-        let result = candidate.elect().await.unwrap_or_else(|error| {
-            tracing::debug!(error = %chain(&error), "cannot elect a writer");
-            ElectionResult::Undecided
-        });
+        let result = candidate
+            .find_or_become_writer()
+            .await
+            .unwrap_or_else(|error| {
+                tracing::debug!(error = %chain(&error), "cannot elect a writer");
+                ElectionResult::Undecided
+            });
         match result {
             ElectionResult::Won(lease) => self.act_as_writer(lease, candidate).await,
             ElectionResult::Lost(peer) => *self.writer.write() = Writer::Other(peer),
@@ -131,8 +135,8 @@ impl Election {
         }
         // Pause for a random time, so that two instances that have split the vote do not collide
         // again.
-        sleep(ELECTION_INTERVAL.mul_f64(rand::random_range(0.5..1.0))).await;
-        self.has_work().await
+        sleep(WRITER_ELECTION_POLL_INTERVAL.mul_f64(rand::random_range(0.5..1.0))).await;
+        self.wait_for_work_or_idle().await
     }
 
     /// Makes this instance the writer until it is idle, loses the lease, resigns or shuts down, or
@@ -143,8 +147,8 @@ impl Election {
         // between the two is missed.
         let resignation = self.resignation.notified();
         let working = async {
-            while !member.is_leaving() && self.has_work().await {
-                sleep(ELECTION_INTERVAL).await;
+            while !member.is_leaving() && self.wait_for_work_or_idle().await {
+                sleep(WRITER_ELECTION_POLL_INTERVAL).await;
             }
         };
         tracing::debug!("this instance is the writer");
@@ -154,18 +158,20 @@ impl Election {
             () = resignation => !member.is_leaving(),
             () = working => false,
             _ = lease.lost() => false,
-            () = candidate.until_shop_changes() => false,
+            () = candidate.until_shop_number_changes() => false,
         };
         *self.writer.write() = Writer::None;
         drop(writer_gauge);
         drop(lease);
         if has_resigned {
-            sleep(RESIGNATION_PERIOD).await;
+            sleep(ELECTION_PAUSE_AFTER_FAILED_COMMIT).await;
         }
     }
 
-    async fn has_work(&self) -> bool {
-        timeout(IDLE_TIMEOUT, self.work.notified()).await.is_ok()
+    async fn wait_for_work_or_idle(&self) -> bool {
+        timeout(WRITER_IDLE_TIMEOUT, self.work.notified())
+            .await
+            .is_ok()
     }
 }
 
@@ -189,7 +195,7 @@ struct Candidate {
 }
 
 impl Candidate {
-    async fn elect(&mut self) -> Result<ElectionResult, StoreError> {
+    async fn find_or_become_writer(&mut self) -> Result<ElectionResult, StoreError> {
         let shop = self.shop_number().await?;
         let name = format!("lock:product_stock:writer:{shop}");
         // Read the lock's state with `watch`, because `inspect` would wait for a node that hangs.
@@ -210,8 +216,8 @@ impl Candidate {
         {
             return Ok(number);
         }
-        let number = self.member.store.shop_number().await?;
-        if self.known_shop() != Some(number) {
+        let number = self.member.store.get_or_create_shop_number().await?;
+        if self.cached_shop_number() != Some(number) {
             // The shop's number, a random id stored in the database, is new to this instance. The
             // database may have lost data, including the row with this instance's address. So write
             // that row again now.
@@ -221,15 +227,15 @@ impl Candidate {
         Ok(number)
     }
 
-    fn known_shop(&self) -> Option<u64> {
+    fn cached_shop_number(&self) -> Option<u64> {
         self.shop.map(|(number, _)| number)
     }
 
     /// Completes when the shop number in the database no longer matches the one in the lease's
     /// name.
-    async fn until_shop_changes(&mut self) {
-        let elected = self.known_shop();
-        while self.known_shop() == elected {
+    async fn until_shop_number_changes(&mut self) {
+        let elected = self.cached_shop_number();
+        while self.cached_shop_number() == elected {
             sleep(SHOP_NUMBER_TTL).await;
             if let Err(error) = self.shop_number().await {
                 tracing::debug!(error = %chain(&error), "cannot read the shop number from the database");
@@ -244,7 +250,7 @@ impl Candidate {
         shop: u64,
     ) -> Result<ElectionResult, StoreError> {
         let name = owner.strip_prefix(LEASE_OWNER_PREFIX).unwrap_or_default();
-        if name == self.member.identity.name() {
+        if name == self.member.identity.public_key_hex() {
             // The lock nodes name this instance as the holder, but it no longer has the lease: some
             // nodes just still have the old key. Leave the election undecided, so that the instance
             // does not forward requests to itself.
@@ -253,7 +259,7 @@ impl Candidate {
         if let Some(peer) = self.peer.as_ref().filter(|peer| peer.name() == name) {
             return Ok(ElectionResult::Lost(peer.clone()));
         }
-        let Some(endpoint) = self.member.store.find_instance(name).await? else {
+        let Some(endpoint) = self.member.store.find_instance_endpoint(name).await? else {
             // The lease's holder is not registered in this database. So it uses another database
             // with the same shop number, such as a staging copy made from a backup. The number is
             // part of the lease's name. Delete it, so that this database gets a new random number,

@@ -56,7 +56,7 @@ impl Fence {
             return Ok(());
         };
         let mut attempts = 1;
-        while let Err(error) = Box::pin(store.raise_fence_above(value)).await {
+        while let Err(error) = Box::pin(store.raise_forwarding_fence_above(value)).await {
             if attempts == MAX_RAISE_ATTEMPTS || !matches!(error, StoreError::Conflict(_)) {
                 return Err(error);
             }

@@ -46,21 +46,21 @@ impl Identity {
     }
 
     /// The public key, in hexadecimal digits.
-    pub(super) fn name(&self) -> &str {
+    pub(super) fn public_key_hex(&self) -> &str {
         &self.owner[LEASE_OWNER_PREFIX.len()..]
     }
 
     /// Returns `NAME.SIGNATURE`.
     pub(super) fn sign(&self, assertion: Assertion<'_>) -> String {
         let signature = self.keys.sign(assertion.text_to_sign().as_bytes());
-        format!("{}.{}", self.name(), hex::encode(signature))
+        format!("{}.{}", self.public_key_hex(), hex::encode(signature))
     }
 }
 
 impl Assertion<'_> {
     /// Verifies the output of [`Identity::sign`] against this assertion, and returns the name of
     /// the instance that signed it.
-    pub(super) fn signer(self, signed: &str) -> Option<&str> {
+    pub(super) fn verified_signer(self, signed: &str) -> Option<&str> {
         let (name, signature) = signed.split_once('.')?;
         let key = UnparsedPublicKey::new(&ED25519, hex::decode(name).ok()?);
         let signature = hex::decode(signature).ok()?;
@@ -80,7 +80,9 @@ impl Assertion<'_> {
 
 impl std::fmt::Debug for Identity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Identity").field(&self.name()).finish()
+        f.debug_tuple("Identity")
+            .field(&self.public_key_hex())
+            .finish()
     }
 }
 
@@ -94,11 +96,21 @@ mod tests {
         let other = Identity::new().unwrap();
         let forward = Assertion::Forward { writer: "a" };
         let signed = sender.sign(forward);
-        assert_eq!(forward.signer(&signed), Some(sender.name()));
-        assert_eq!(Assertion::Forward { writer: "b" }.signer(&signed), None);
-        assert_eq!(Assertion::Proof { challenge: "a" }.signer(&signed), None);
         assert_eq!(
-            forward.signer(&signed.replace(sender.name(), other.name())),
+            forward.verified_signer(&signed),
+            Some(sender.public_key_hex())
+        );
+        assert_eq!(
+            Assertion::Forward { writer: "b" }.verified_signer(&signed),
+            None
+        );
+        assert_eq!(
+            Assertion::Proof { challenge: "a" }.verified_signer(&signed),
+            None
+        );
+        assert_eq!(
+            forward
+                .verified_signer(&signed.replace(sender.public_key_hex(), other.public_key_hex())),
             None
         );
     }

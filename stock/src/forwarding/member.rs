@@ -45,7 +45,7 @@ impl Member {
     }
 
     /// Marks the instance as shutting down.
-    pub(super) fn leave(&self) {
+    pub(super) fn mark_leaving(&self) {
         self.is_leaving.store(true, Ordering::Relaxed);
     }
 
@@ -85,8 +85,8 @@ impl Member {
     }
 
     async fn register(&self, advertised: &ListenerInfo, config: &Config) -> anyhow::Result<()> {
-        let endpoint = advertised.endpoint(config).await?;
-        let name = self.identity.name();
+        let endpoint = advertised.endpoint_to_advertise(config).await?;
+        let name = self.identity.public_key_hex();
         Ok(self.store.register_instance(name, &endpoint).await?)
     }
 }

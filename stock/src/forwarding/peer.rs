@@ -17,7 +17,7 @@ use super::connection::Connection;
 use super::member::Member;
 use super::wire::{Reply, WireJob};
 use crate::store::instances::Endpoint;
-use crate::timing::WRITER_TIMEOUT;
+use crate::timing::WRITER_RESPONSE_TIMEOUT;
 
 /// The pause before reconnecting to a writer after an error or a timeout. Meanwhile jobs run in
 /// this instance.
@@ -38,7 +38,7 @@ const MAX_CHANGES_PER_MESSAGE: usize = 1_000;
 
 /// The result of sending a job to the writer.
 #[derive(Debug)]
-pub(super) enum Delivery {
+pub(super) enum SendOutcome {
     Replied(Reply),
     /// The job was sent but got no response, so it may still take effect.
     NoReply,
@@ -58,7 +58,7 @@ pub(super) struct Peer {
 struct QueuedJob {
     job: WireJob,
     changes: usize,
-    caller: oneshot::Sender<Delivery>,
+    caller: oneshot::Sender<SendOutcome>,
 }
 
 /// This instance's identity and the writer's address, which all connections to the writer share.
@@ -72,7 +72,7 @@ struct WriterLink {
 }
 
 /// The result of sending a message: the connection to reuse, or the error that suspends forwarding.
-type SendResult = anyhow::Result<Connection>;
+type ConnectionResult = anyhow::Result<Connection>;
 
 impl Peer {
     pub(super) fn new(member: Arc<Member>, name: &str, endpoint: Endpoint) -> Self {
@@ -101,7 +101,7 @@ impl Peer {
 
     /// Sends a job in the next message, and waits for the result. `changes` counts towards
     /// `MAX_CHANGES_PER_MESSAGE`.
-    pub(super) async fn send(&self, job: WireJob, changes: usize) -> Delivery {
+    pub(super) async fn send(&self, job: WireJob, changes: usize) -> SendOutcome {
         let (caller, delivery) = oneshot::channel();
         // Ignore a failed send. The channel for the result then closes, which counts below as "the
         // other instance did not respond". That is the safe reading: a channel closes only if a
@@ -111,13 +111,13 @@ impl Peer {
             changes,
             caller,
         });
-        delivery.await.unwrap_or(Delivery::NoReply)
+        delivery.await.unwrap_or(SendOutcome::NoReply)
     }
 }
 
 async fn send_queued_jobs(link: Arc<WriterLink>, mut arrivals: mpsc::UnboundedReceiver<QueuedJob>) {
     let mut idle = Vec::new();
-    let mut in_flight = JoinSet::<SendResult>::new();
+    let mut in_flight = JoinSet::<ConnectionResult>::new();
     // `retry_at` is the time of the next attempt to reconnect. It is set while forwarding is
     // suspended after a failure.
     let mut retry_at: Option<Instant> = None;
@@ -159,7 +159,7 @@ async fn send_queued_jobs(link: Arc<WriterLink>, mut arrivals: mpsc::UnboundedRe
                     in_flight.spawn(link.clone().deliver(idle.pop(), batch));
                     continue;
                 };
-                notify_callers(batch, || Delivery::Unsent);
+                notify_callers_of_failure(batch, || SendOutcome::Unsent);
                 if in_flight.is_empty() && Instant::now() >= at {
                     in_flight.spawn(link.clone().deliver(None, Vec::new()));
                 }
@@ -184,7 +184,7 @@ fn take_batch(
     batch
 }
 
-fn notify_callers(batch: Vec<QueuedJob>, delivery: fn() -> Delivery) {
+fn notify_callers_of_failure(batch: Vec<QueuedJob>, delivery: fn() -> SendOutcome) {
     for queued in batch {
         let _ = queued.caller.send(delivery());
     }
@@ -196,30 +196,30 @@ impl WriterLink {
         self: Arc<Self>,
         idle: Option<Connection>,
         batch: Vec<QueuedJob>,
-    ) -> SendResult {
-        let mut connection = match with_writer_timeout(self.connect(idle)).await {
+    ) -> ConnectionResult {
+        let mut connection = match with_writer_timeout(self.reuse_or_connect(idle)).await {
             Ok(connection) => connection,
             Err(error) => {
-                notify_callers(batch, || Delivery::Unsent);
+                notify_callers_of_failure(batch, || SendOutcome::Unsent);
                 return Err(error);
             }
         };
         match with_writer_timeout(exchange(&mut connection, &batch)).await {
             Ok(replies) => {
                 for (queued, reply) in batch.into_iter().zip(replies) {
-                    let _ = queued.caller.send(Delivery::Replied(reply));
+                    let _ = queued.caller.send(SendOutcome::Replied(reply));
                 }
                 Ok(connection)
             }
             Err(error) => {
-                notify_callers(batch, || Delivery::NoReply);
+                notify_callers_of_failure(batch, || SendOutcome::NoReply);
                 Err(error)
             }
         }
     }
 
     /// Returns the idle connection if it is still open, and otherwise a new one.
-    async fn connect(&self, idle: Option<Connection>) -> SendResult {
+    async fn reuse_or_connect(&self, idle: Option<Connection>) -> ConnectionResult {
         if let Some(mut connection) = idle
             && connection.is_usable().await
         {
@@ -232,7 +232,7 @@ impl WriterLink {
 async fn exchange(connection: &mut Connection, batch: &[QueuedJob]) -> anyhow::Result<Vec<Reply>> {
     let jobs: Vec<_> = batch.iter().map(|queued| &queued.job).collect();
     counter!("stock_forwarded_total", "direction" => "sent").increment(jobs.len() as u64);
-    let response = connection.exchange(serde_json::to_vec(&jobs)?).await?;
+    let response = connection.post_jobs(serde_json::to_vec(&jobs)?).await?;
     let replies: Vec<Reply> = serde_json::from_slice(&response)?;
     ensure!(
         replies.len() == jobs.len(),
@@ -244,6 +244,6 @@ async fn exchange(connection: &mut Connection, batch: &[QueuedJob]) -> anyhow::R
 async fn with_writer_timeout<T>(
     work: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
-    let done = timeout(WRITER_TIMEOUT, work).await.ok();
+    let done = timeout(WRITER_RESPONSE_TIMEOUT, work).await.ok();
     done.context("no response within a second")?
 }

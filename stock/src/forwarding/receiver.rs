@@ -54,7 +54,7 @@ impl Receiver {
     /// registered instance has signed `credential` for this instance and this challenge.
     pub(crate) async fn sign_challenge(&self, credential: &str, challenge: &str) -> Option<String> {
         let identity = &self.member.identity;
-        let writer = identity.name();
+        let writer = identity.public_key_hex();
         let hello = Assertion::Hello { writer, challenge };
         let is_member = self.is_signed_by_member(hello, credential).await;
         is_member.then(|| identity.sign(Assertion::Proof { challenge }))
@@ -65,7 +65,7 @@ impl Receiver {
         if self.credentials.contains_key(credential) {
             return true;
         }
-        let writer = self.member.identity.name();
+        let writer = self.member.identity.public_key_hex();
         let is_member = self
             .is_signed_by_member(Assertion::Forward { writer }, credential)
             .await;
@@ -76,26 +76,29 @@ impl Receiver {
     }
 
     async fn is_signed_by_member(&self, assertion: Assertion<'_>, signed: &str) -> bool {
-        let Some(name) = assertion.signer(signed) else {
+        let Some(name) = assertion.verified_signer(signed) else {
             return false;
         };
-        matches!(self.member.store.find_instance(name).await, Ok(Some(_)))
+        matches!(
+            self.member.store.find_instance_endpoint(name).await,
+            Ok(Some(_))
+        )
     }
 
     /// Runs the jobs of an [authorized](Self::is_authorized) caller, and returns the replies.
-    pub(crate) async fn run(&self, message: &[u8]) -> serde_json::Result<Vec<u8>> {
+    pub(crate) async fn run_forwarded_jobs(&self, message: &[u8]) -> serde_json::Result<Vec<u8>> {
         let jobs: Vec<WireJob> = serde_json::from_slice(message)?;
         self.received.increment(jobs.len() as u64);
         let replies = if self.election.is_writer() {
-            self.election.note_work();
-            join_all(jobs.into_iter().map(|job| self.reply_to(job))).await
+            self.election.note_busy_record_request();
+            join_all(jobs.into_iter().map(|job| self.run_job_for_reply(job))).await
         } else {
             jobs.iter().map(|_| Reply::Returned).collect()
         };
         serde_json::to_vec(&replies)
     }
 
-    async fn reply_to(&self, job: WireJob) -> Reply {
+    async fn run_job_for_reply(&self, job: WireJob) -> Reply {
         let Some(job) = parse_job(job) else {
             return Reply::Returned;
         };

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use super::busy::BusyRecords;
 use super::election::{Election, Writer};
 use super::fence::Fence;
-use super::peer::{Delivery, Peer};
+use super::peer::{Peer, SendOutcome};
 use super::wire::{Reply, WireJob, WireRequest};
 use crate::domain::operation::StockKey;
 use crate::domain::request::Request;
@@ -46,18 +46,22 @@ impl Sender {
 
     /// Returns the busy records, the busiest first.
     pub(super) fn busy_records(&self) -> Vec<StockKey> {
-        self.busy.lock().list(Instant::now())
+        self.busy.lock().busiest_first(Instant::now())
     }
 
-    async fn route(&self, job: Job) -> JobResult {
+    async fn forward_or_run_locally(&self, job: Job) -> JobResult {
         job.request.check()?;
         // If a request that was forwarded to another instance got no response, that instance might
         // still commit it. This job may be a retry of that request. So first raise the fence, a
         // counter in the database: a forwarded request commits only while the counter has the value
         // that the request carries.
         self.fence.raise_if_in_doubt(self.store()).await?;
-        if self.busy.lock().note_request(&job.keys, job.arrived) {
-            self.election.note_work();
+        if self
+            .busy
+            .lock()
+            .count_and_should_forward(&job.keys, job.arrived)
+        {
+            self.election.note_busy_record_request();
             if let Writer::Other(peer) = self.election.writer()
                 && let Some(result) = self.forward(&job, &peer).await
             {
@@ -81,13 +85,13 @@ impl Sender {
         };
         job.waits.begin(Wait::Writer);
         let result = match writer.send(forwarded, job.estimated_changes()).await {
-            Delivery::Unsent | Delivery::Replied(Reply::Returned) => return None,
-            Delivery::Replied(Reply::OtherFence(value)) => {
+            SendOutcome::Unsent | SendOutcome::Replied(Reply::Returned) => return None,
+            SendOutcome::Replied(Reply::OtherFence(value)) => {
                 self.fence.set_value(value);
                 return None;
             }
-            Delivery::Replied(reply) => reply.into_result(&job.request),
-            Delivery::NoReply => None,
+            SendOutcome::Replied(reply) => reply.into_result(&job.request),
+            SendOutcome::NoReply => None,
         };
         if matches!(&result, Some(Ok(full)) if !full.replayed) {
             self.store().note_forwarded_commit();
@@ -141,10 +145,12 @@ impl StockRepository for Sender {
     }
 
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(into_public_result(self.route(Job::new(request))))
+        Box::pin(into_public_result(
+            self.forward_or_run_locally(Job::new(request)),
+        ))
     }
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
-        Box::pin(self.route(job))
+        Box::pin(self.forward_or_run_locally(job))
     }
 }

@@ -10,7 +10,9 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::config::Config;
-use super::requirements::{SHARED_CACHE_NOTE_TTL, note_shared_cache, prepare_database};
+use super::requirements::{
+    SHARED_CACHE_NOTE_TTL, prepare_database, record_shared_cache_in_database,
+};
 use crate::cache::{Cached, Warmed};
 use crate::error_chain::chain;
 use crate::expiry::HoldExpiry;
@@ -19,20 +21,21 @@ use crate::store::Store;
 use crate::store::feed::FeedHead;
 
 /// How often to advance the head of the change feed.
-const FEED_HEAD_INTERVAL: Duration = Duration::from_secs(1);
+const FEED_HEAD_ADVANCE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How often to check whether the store has chosen a database host yet.
 const DATABASE_HOST_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long to wait before retrying after [`prepare_database`] fails.
-const PREPARE_RETRY_DELAY: Duration = Duration::from_secs(5);
+const PREPARE_DATABASE_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// The range of the pause between two passes that prune the log. The pause is random, so that
 /// instances rarely prune at the same time.
-const PRUNING_INTERVAL: Range<Duration> = Duration::from_secs(1_800)..Duration::from_secs(5_400);
+const LOG_PRUNING_INTERVAL_RANGE: Range<Duration> =
+    Duration::from_secs(1_800)..Duration::from_secs(5_400);
 
 /// How long to wait for Redis before the cache is warmed.
-const WARM_UP_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const WARM_UP_REDIS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The state that the background jobs need.
 pub(super) struct BackgroundJobs {
@@ -52,7 +55,7 @@ impl BackgroundJobs {
         let expiry = HoldExpiry::new(self.repository.clone());
         tokio::spawn(async move {
             if !self.is_prepared {
-                self.prepare_once_host_is_chosen(&store).await;
+                self.prepare_database_once_host_is_chosen(&store).await;
             }
             tokio::join!(
                 expiry.run(),
@@ -64,13 +67,13 @@ impl BackgroundJobs {
         })
     }
 
-    async fn prepare_once_host_is_chosen(&self, store: &Store) {
-        while store.identity().is_none() {
+    async fn prepare_database_once_host_is_chosen(&self, store: &Store) {
+        while store.database_identity().is_none() {
             sleep(DATABASE_HOST_POLL_INTERVAL).await;
         }
         while let Err(error) = prepare_database(&self.config, store).await {
             tracing::error!("{error:#}");
-            sleep(PREPARE_RETRY_DELAY).await;
+            sleep(PREPARE_DATABASE_RETRY_DELAY).await;
         }
     }
 
@@ -78,14 +81,14 @@ impl BackgroundJobs {
         while let Some(cache) = &self.cache
             && setbacks.changed().await.is_ok()
         {
-            cache.clear();
+            cache.clear_on_all_instances();
         }
     }
 
     async fn renew_shared_cache_note(&self, store: &Store) {
         while self.config.redis.is_some() {
             sleep(SHARED_CACHE_NOTE_TTL / 3).await;
-            note_shared_cache(store).await;
+            record_shared_cache_in_database(store).await;
         }
     }
 }
@@ -94,9 +97,9 @@ impl BackgroundJobs {
 /// a long stretch of the log, and detects lost changes even when the feed has no consumers.
 async fn advance_feed_head(store: &Store) {
     let mut head = FeedHead::default();
-    while store.has_log_gaps() {
-        sleep(FEED_HEAD_INTERVAL).await;
-        match store.feed_head(&head).await {
+    while store.log_can_have_gaps() {
+        sleep(FEED_HEAD_ADVANCE_INTERVAL).await;
+        match store.read_and_advance_feed_head(&head).await {
             Ok(newer) => head = newer,
             Err(error) => {
                 tracing::debug!(error = %chain(&error), "cannot advance the head of the change feed");
@@ -112,12 +115,12 @@ async fn prune_periodically(store: Arc<Store>, retention: Option<Duration>) {
         return;
     };
     loop {
-        prune(&store, retention).await;
-        sleep(rand::random_range(PRUNING_INTERVAL)).await;
+        prune_log_and_closed_holds(&store, retention).await;
+        sleep(rand::random_range(LOG_PRUNING_INTERVAL_RANGE)).await;
     }
 }
 
-async fn prune(store: &Store, retention: Duration) {
+async fn prune_log_and_closed_holds(store: &Store, retention: Duration) {
     match store.prune_older_than(retention).await {
         Ok((0, 0)) => {}
         Ok((logs, holds)) => {
@@ -132,11 +135,11 @@ async fn prune(store: &Store, retention: Duration) {
 
 /// Waits until the cache is subscribed to updates from other instances, then runs `load` and logs
 /// the result. Loading any earlier would be wasted, because subscribing drops all cached records.
-pub(crate) async fn warm_up<E: std::error::Error + 'static>(
+pub(crate) async fn warm_cache_once_subscribed<E: std::error::Error + 'static>(
     cache: &Cached,
     load: impl Future<Output = Result<Warmed, E>>,
 ) {
-    if !cache.connected(WARM_UP_CONNECT_TIMEOUT).await {
+    if !cache.connected(WARM_UP_REDIS_TIMEOUT).await {
         return tracing::warn!(
             "skipping the cache warm-up, because this instance is not receiving cache updates from \
              Redis"

@@ -126,10 +126,10 @@ impl Config {
             has_background_jobs: true,
             is_read_only: false,
         };
-        if config.lacks_redis() {
+        if config.is_resident_without_redis() {
             return Err(missing_redis_error());
         }
-        if config.lacks_lock_nodes() {
+        if config.is_resident_without_lock_nodes() {
             let reason =
                 "resident records need lock nodes, and in-process nodes are for SQLite only";
             return Err(SettingsError::NotSet {
@@ -141,12 +141,12 @@ impl Config {
     }
 
     /// Whether the resident repository is selected, but no Redis is configured.
-    pub(crate) fn lacks_redis(&self) -> bool {
+    pub(crate) fn is_resident_without_redis(&self) -> bool {
         self.repository == RepositoryKind::Resident && self.redis.is_none()
     }
 
     /// Whether the resident repository is selected, but there are no lock nodes.
-    pub(crate) fn lacks_lock_nodes(&self) -> bool {
+    pub(crate) fn is_resident_without_lock_nodes(&self) -> bool {
         self.repository == RepositoryKind::Resident && matches!(self.locks, LockSource::None)
     }
 

@@ -48,7 +48,7 @@ impl LeaseTimes {
         Self { ttl, max_ttl }
     }
 
-    fn builder(self) -> Builder {
+    fn redlock_builder(self) -> Builder {
         Redlock::builder().ttl(self.ttl).max_ttl(self.max_ttl)
     }
 }
@@ -85,7 +85,7 @@ impl Locks {
     /// Makes a lock manager on the same nodes, for another instance of the demo. Also returns its
     /// connections to the in-process nodes.
     #[cfg(feature = "service")]
-    pub(crate) fn another_manager(
+    pub(crate) fn manager_for_another_demo_instance(
         &self,
         config: &Config,
     ) -> Result<(Redlock, Vec<redlock::SimLink>), SettingsError> {
@@ -106,8 +106,8 @@ impl Locks {
 
     /// Builds a separate lock manager for each node, for health checks, so that a slow node delays
     /// only its own check.
-    pub(crate) fn node_probes(&self, node_timeout: Duration) -> Vec<Redlock> {
-        let builder = || self.lease.builder().node_timeout(node_timeout);
+    pub(crate) fn health_check_manager_per_node(&self, node_timeout: Duration) -> Vec<Redlock> {
+        let builder = || self.lease.redlock_builder().node_timeout(node_timeout);
         let builder = || builder().restart_guard(RestartGuard::Off);
         let named = self.urls.iter().map(|url| builder().nodes([url]));
         let local = self.local.iter().map(|node| builder().node(node.connect()));
@@ -127,7 +127,7 @@ fn build_manager(
     lease: LeaseTimes,
 ) -> Result<Redlock, SettingsError> {
     let urls = config.node_urls();
-    let mut builder = lease.builder().nodes(&urls);
+    let mut builder = lease.redlock_builder().nodes(&urls);
     for node in local {
         builder = builder.node(node);
     }
@@ -188,7 +188,7 @@ pub fn lock_nodes(urls: &[String]) -> LockNodes {
 
 /// Like [`lock_nodes`], but in the form that version 0.1.3 stored, which still includes some
 /// cluster and Sentinel passwords.
-pub(super) fn legacy_lock_nodes(urls: &[String]) -> LockNodes {
+pub(super) fn lock_nodes_in_legacy_form(urls: &[String]) -> LockNodes {
     LockNodes::new(urls.iter().map(|url| strip_credentials(url)), LEASE)
 }
 
@@ -238,7 +238,7 @@ mod tests {
         let plain = "redis+sentinel://a:1,b:2/locks";
         let with_logins = "redis+sentinel://me:one@a:1,b:2/locks?sentinel_password=two";
         assert_eq!(nodes(plain), nodes(with_logins));
-        assert_eq!(nodes(plain), legacy_lock_nodes(&[plain.to_owned()]));
+        assert_eq!(nodes(plain), lock_nodes_in_legacy_form(&[plain.to_owned()]));
         assert_ne!(nodes(plain), nodes("redis+sentinel://a:1,b:2/locks/3"));
         assert_eq!(
             nodes("rediss+cluster://:one@a:1,b:2"),

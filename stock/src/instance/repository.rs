@@ -44,7 +44,7 @@ impl UncachedRepository {
             }
             (RepositoryKind::Resident, Some(address)) => {
                 let config = ResidentConfig {
-                    database: store.identity(),
+                    database: store.database_identity(),
                     lag: config.resident_lag,
                     ..ResidentConfig::new(address.clone())
                 };

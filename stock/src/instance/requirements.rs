@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 
 use super::config::{Config, LockSource, Mode};
-use super::lock_nodes::{legacy_lock_nodes, lock_nodes};
+use super::lock_nodes::{lock_nodes, lock_nodes_in_legacy_form};
 use crate::error_chain::chain;
 use crate::settings::{RepositoryKind, SettingsError};
 use crate::store::{DatabaseUrl, Store, StoreError};
@@ -35,33 +35,33 @@ pub(super) async fn prepare_database(config: &Config, store: &Store) -> anyhow::
     }
     warn_if_not_durable(store, database).await;
     if config.redis.is_none() && !config.is_read_only {
-        warn_of_unused_cache(store, database).await;
+        warn_if_only_others_share_cache(store, database).await;
     } else if config.has_background_jobs {
-        note_shared_cache(store).await;
+        record_shared_cache_in_database(store).await;
     }
     match (config.repository, &config.locks) {
         // Do not compare this instance's lock nodes with the list in the database. `RowLock` uses
         // no lock nodes. If the caller has supplied its own lock manager, the addresses of its
         // nodes are unknown here.
         (RepositoryKind::RowLock, _) | (_, LockSource::Caller(_)) => Ok(()),
-        (_, LockSource::None) => warn_of_unused_nodes(store, database).await,
+        (_, LockSource::None) => warn_if_only_others_use_lock_nodes(store, database).await,
         _ => check_lock_nodes_match(&config.node_urls(), store, database).await,
     }
 }
 
 /// Records in the database that a shared cache is in use, so that programs without one can warn
 /// about it.
-pub(super) async fn note_shared_cache(store: &Store) {
-    if let Err(error) = store.note_shared_cache().await {
+pub(super) async fn record_shared_cache_in_database(store: &Store) {
+    if let Err(error) = store.note_shared_cache_in_use().await {
         tracing::debug!(error = %chain(&error), "cannot record in the database that a shared cache is in use");
     }
 }
 
 /// Logs a warning if other instances use a shared cache, because that cache will miss this
 /// instance's changes.
-async fn warn_of_unused_cache(store: &Store, database: &DatabaseUrl) {
+async fn warn_if_only_others_share_cache(store: &Store, database: &DatabaseUrl) {
     if matches!(
-        store.has_shared_cache(SHARED_CACHE_NOTE_TTL).await,
+        store.was_shared_cache_used(SHARED_CACHE_NOTE_TTL).await,
         Ok(true)
     ) {
         tracing::warn!(
@@ -75,7 +75,10 @@ async fn warn_of_unused_cache(store: &Store, database: &DatabaseUrl) {
 
 /// Logs a warning if other instances use lock nodes, because this instance has none and so ignores
 /// their leases.
-async fn warn_of_unused_nodes(store: &Store, database: &DatabaseUrl) -> anyhow::Result<()> {
+async fn warn_if_only_others_use_lock_nodes(
+    store: &Store,
+    database: &DatabaseUrl,
+) -> anyhow::Result<()> {
     let agreed = store.agreed_lock_nodes().await;
     let agreed = agreed.with_context(|| format!("cannot query {database}"))?;
     if agreed.is_some_and(|agreed| agreed != lock_nodes(&[])) {
@@ -101,7 +104,7 @@ async fn check_lock_nodes_match(
         Err(StoreError::ReadOnly(_)) => return Ok(()),
         agreed => agreed.with_context(|| format!("cannot query {database}"))?,
     };
-    if agreed == mine || agreed == legacy_lock_nodes(nodes) {
+    if agreed == mine || agreed == lock_nodes_in_legacy_form(nodes) {
         return Ok(());
     }
     let reason = format!(

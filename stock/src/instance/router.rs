@@ -26,7 +26,7 @@ impl Router {
     }
 
     /// Routes all further jobs through `sender`, for as long as it is alive.
-    pub(crate) fn attach(&self, sender: Weak<dyn StockRepository>) {
+    pub(crate) fn attach_sender(&self, sender: Weak<dyn StockRepository>) {
         *self.sender.write() = Some(sender);
     }
 }

@@ -14,7 +14,7 @@ use crate::store::url::{DatabaseUrl, mask};
 
 /// The shortest allowed retention of the log. A request can be retried safely only while its log
 /// entries exist.
-const MIN_RETENTION: Duration = Duration::from_secs(3_600);
+const MIN_LOG_RETENTION: Duration = Duration::from_secs(3_600);
 
 /// The settings of an [`Inventory`]. [`Inventory::builder`] makes one.
 #[derive(Debug, Clone)]
@@ -89,7 +89,7 @@ impl InventoryBuilder {
     /// server that failed.
     pub async fn open(self) -> Result<Inventory, Error> {
         let config = self.into_config().map_err(Error::invalid)?;
-        let instance = Instance::open_with(&config).await;
+        let instance = Instance::open_with_config(&config).await;
         let instance =
             instance.map_err(|error| ErrorKind::Open(Arc::from(error.into_boxed_dyn_error())))?;
         Ok(instance.into())
@@ -112,13 +112,13 @@ impl InventoryBuilder {
             repository: self.repository.unwrap_or_default(),
             ..self.config
         };
-        if config.lacks_lock_nodes() {
+        if config.is_resident_without_lock_nodes() {
             return Err(
                 "the `resident` repository needs lock nodes with MySQL or MariaDB; set `locks`"
                     .into(),
             );
         }
-        if config.lacks_redis() {
+        if config.is_resident_without_redis() {
             return Err("the `resident` repository needs a Redis server; set `cache`".into());
         }
         if let Some(redis) = config
@@ -137,7 +137,7 @@ impl InventoryBuilder {
             ));
         }
         match config.retention {
-            Some(age) if age < MIN_RETENTION => {
+            Some(age) if age < MIN_LOG_RETENTION => {
                 Err(format!("`retention` is {age:?}; expected at least an hour"))
             }
             _ => Ok(config),

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 pub use self::new_record::{MAX_NEW_RECORDS, NewRecord};
 
 use self::bindings::Bindings;
-use self::new_record::{CheckedLine, check_all};
+use self::new_record::{CheckedNewRecord, check_all};
 use super::Inventory;
 use super::error::{Error, ErrorKind};
 use super::name::RecordName;
@@ -27,7 +27,7 @@ use crate::store::{Creation, NewRecordRow, StoreError};
 
 /// The range from which new SKUs get their variant ids. The ids have eleven digits, which
 /// spreadsheets still display unchanged.
-const GENERATED_ID_RANGE: Range<u64> = 10_000_000_000..100_000_000_000;
+const GENERATED_VARIANT_ID_RANGE: Range<u64> = 10_000_000_000..100_000_000_000;
 
 /// How long to keep retrying a write that conflicts with concurrent ones.
 const CONFLICT_RETRY_TIMEOUT: Duration = Duration::from_secs(15);
@@ -77,11 +77,14 @@ impl Inventory {
                 records.len()
             )));
         }
-        self.create_many(&records).await
+        self.create_all_without_limit(&records).await
     }
 
     /// Like [`create_all`](Self::create_all), for any number of records.
-    pub(crate) async fn create_many(&self, records: &[NewRecord]) -> Result<Vec<Created>, Error> {
+    pub(crate) async fn create_all_without_limit(
+        &self,
+        records: &[NewRecord],
+    ) -> Result<Vec<Created>, Error> {
         let lines = check_all(records)?;
         retry_on_conflict(|| self.try_to_create(&lines)).await
     }
@@ -96,26 +99,26 @@ impl Inventory {
     ) -> Result<Creation, Error> {
         let creation = self.repository().create(product_id, key, stock).await?;
         if let Creation::Existing(record) = creation {
-            let line = CheckedLine {
+            let line = CheckedNewRecord {
                 sku: None,
                 variant_id: Some(key.variant_id),
                 warehouse_id: key.warehouse_id,
                 product_id: Some(product_id),
                 stock,
             };
-            let checked = self.check_retries(&[(0, &line, record)]).await;
+            let checked = self.check_existing_are_retries(&[(0, &line, record)]).await;
             checked.map_err(Error::without_line)?;
         }
         Ok(creation)
     }
 
-    async fn try_to_create(&self, lines: &[CheckedLine]) -> Result<Vec<Created>, Error> {
+    async fn try_to_create(&self, lines: &[CheckedNewRecord]) -> Result<Vec<Created>, Error> {
         let mut bindings = Bindings::read(self.store(), lines).await?;
         let picked = self
-            .pick_unused_ids(bindings.count_unbound(lines), lines)
+            .pick_unused_ids(bindings.count_unbound_skus(lines), lines)
             .await?;
-        let keys = bindings.assign_keys(lines, picked.clone())?;
-        let products = self.read_products(lines, &keys, &picked).await?;
+        let keys = bindings.assign_record_keys(lines, picked.clone())?;
+        let products = self.read_default_products(lines, &keys, &picked).await?;
         let wanted = distinct_rows(lines, &keys, &products)?;
         let distinct: Vec<_> = wanted.keys().copied().collect();
         let existing = self.stored_records(&distinct).await?;
@@ -123,23 +126,27 @@ impl Inventory {
         let retries: Vec<_> = retries
             .filter_map(|(index, (line, key))| Some((index, line, *existing.get(key)?)))
             .collect();
-        self.check_retries(&retries).await?;
+        self.check_existing_are_retries(&retries).await?;
 
         let missing = wanted.into_values();
         let missing: Vec<_> = missing
             .filter(|row| !existing.contains_key(&row.key))
             .collect();
         let new_bindings = bindings.take_new();
-        let inserted = index_by_key(self.store().insert(&new_bindings, &missing).await?);
+        let inserted = index_by_key(
+            self.store()
+                .insert_new_records(&new_bindings, &missing)
+                .await?,
+        );
         for binding in &new_bindings {
             self.skus.forget(&binding.sku, binding.variant_id);
         }
         if let Some(cache) = self.instance.cache() {
             for record in inserted.values() {
-                cache.note_exists(record);
+                cache.note_existence_seen_by_caller(record);
             }
         }
-        let created = |(line, key): (&CheckedLine, &StockKey)| Created {
+        let created = |(line, key): (&CheckedNewRecord, &StockKey)| Created {
             record: *inserted.get(key).unwrap_or_else(|| &existing[key]),
             sku: line.sku.as_ref().and(bindings.sku_of(key.variant_id)),
             is_new: inserted.contains_key(key),
@@ -149,9 +156,9 @@ impl Inventory {
 
     /// Looks up the product for each line that does not name one. Skips variants with a newly
     /// `picked` id, because they have no records yet.
-    async fn read_products(
+    async fn read_default_products(
         &self,
-        lines: &[CheckedLine],
+        lines: &[CheckedNewRecord],
         keys: &[StockKey],
         picked: &Range<u64>,
     ) -> Result<VariantProducts, Error> {
@@ -170,19 +177,20 @@ impl Inventory {
     async fn pick_unused_ids(
         &self,
         count: usize,
-        lines: &[CheckedLine],
+        lines: &[CheckedNewRecord],
     ) -> Result<Range<u64>, Error> {
         if count == 0 {
             return Ok(0..0);
         }
-        let first =
-            rand::random_range(GENERATED_ID_RANGE.start..GENERATED_ID_RANGE.end - count as u64);
+        let first = rand::random_range(
+            GENERATED_VARIANT_ID_RANGE.start..GENERATED_VARIANT_ID_RANGE.end - count as u64,
+        );
         let ids = first..first + count as u64;
         let named = lines
             .iter()
             .flat_map(|line| [line.variant_id, line.product_id]);
         let is_named = named.flatten().any(|id| ids.contains(&id.get()));
-        if is_named || self.store().uses_ids(&ids).await? {
+        if is_named || self.store().has_variant_or_product_in(&ids).await? {
             return Err(StoreError::from(ConflictCause::CreatedMeanwhile).into());
         }
         Ok(ids)
@@ -190,12 +198,13 @@ impl Inventory {
 
     /// Checks that each line whose record already exists is just a retry of its creation. Each
     /// entry is the index of a line, the line, and the existing record.
-    async fn check_retries(
+    async fn check_existing_are_retries(
         &self,
-        retries: &[(usize, &CheckedLine, StockRecord)],
+        retries: &[(usize, &CheckedNewRecord, StockRecord)],
     ) -> Result<(), Error> {
-        let differs =
-            |line: &CheckedLine, record: &StockRecord| record.levels.stock() != line.stock.get();
+        let differs = |line: &CheckedNewRecord, record: &StockRecord| {
+            record.levels.stock() != line.stock.get()
+        };
         let changed = retries
             .iter()
             .filter(|(_, line, record)| differs(line, record));
@@ -209,7 +218,7 @@ impl Inventory {
             let has_other_stock = differs(line, &record)
                 && initial_stock.is_some_and(|stock| *stock != line.stock.get());
             if has_other_stock || line.product_id.is_some_and(|id| id != record.product_id) {
-                return Err(Error::from(ErrorKind::AlreadyExists { record }).at_index(index));
+                return Err(Error::from(ErrorKind::AlreadyExists { record }).at_line_index(index));
             }
         }
         Ok(())
@@ -225,7 +234,7 @@ impl VariantProducts {
     ///
     /// A product id equal to the variant id is just the default. If a variant's records disagree, a
     /// product that the shop chose explicitly wins over that default.
-    fn new(stored: &[StockRecord], lines: &[CheckedLine], keys: &[StockKey]) -> Self {
+    fn new(stored: &[StockRecord], lines: &[CheckedNewRecord], keys: &[StockKey]) -> Self {
         let stored = stored.iter().map(|record| (record.key, record.product_id));
         let named = keys.iter().zip(lines);
         let named = named.filter_map(|(key, line)| Some((*key, line.product_id?)));
@@ -263,7 +272,7 @@ where
 /// Builds one row per record. Fails if two lines name the same record with a different stock or
 /// product.
 fn distinct_rows(
-    lines: &[CheckedLine],
+    lines: &[CheckedNewRecord],
     keys: &[StockKey],
     products: &VariantProducts,
 ) -> Result<BTreeMap<StockKey, NewRecordRow>, Error> {
@@ -280,7 +289,7 @@ fn distinct_rows(
             let first = keys.iter().take_while(|other| **other != key).count() + 1;
             let reason =
                 format!("line {first} names the same record with a different stock or product");
-            return Err(Error::invalid(reason).at_index(index));
+            return Err(Error::invalid(reason).at_line_index(index));
         }
     }
     Ok(rows)

@@ -145,7 +145,7 @@ impl Error {
     }
 
     /// Returns the id of the order, if the error is about units that the order does not hold.
-    pub(super) fn order_id(&self) -> Option<&OrderId> {
+    pub(super) fn order_lacking_units(&self) -> Option<&OrderId> {
         let ErrorKind::Repository(RepositoryError::Rejected(rejection)) = self.kind() else {
             return None;
         };
@@ -173,7 +173,7 @@ impl Error {
     }
 
     /// Attributes the error to the line at this zero-based index in the caller's list.
-    pub(crate) fn at_index(mut self, index: usize) -> Self {
+    pub(crate) fn at_line_index(mut self, index: usize) -> Self {
         self.line = Some(index + 1);
         self
     }
@@ -185,7 +185,7 @@ impl Error {
             JobError::Rejected { line, .. } => line.filter(|line| *line < keys.len()),
             _ => None,
         };
-        let error = Self::from(match job_error.into_error() {
+        let error = Self::from(match job_error.into_repository_error() {
             RepositoryError::Rejected(Rejection::Refused {
                 key,
                 reason:
@@ -206,7 +206,7 @@ impl Error {
         // that record are affected alike.
         let first_of_record = || keys.iter().position(|key| Some(*key) == error.key());
         match line.or_else(first_of_record) {
-            Some(index) => error.at_index(index),
+            Some(index) => error.at_line_index(index),
             None => error,
         }
     }

@@ -84,7 +84,7 @@ impl Line {
         lines
             .map(|(index, (line, key))| {
                 line.to_order_line(key)
-                    .map_err(|error| error.at_index(index))
+                    .map_err(|error| error.at_line_index(index))
             })
             .collect()
     }

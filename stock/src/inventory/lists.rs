@@ -13,7 +13,7 @@ use crate::domain::record::StockRecord;
 use crate::domain::request::OrderId;
 use crate::domain::sku::{MAX_SKU, Sku, WithSku};
 use crate::store::feed::{ChangeCursor, FeedHead};
-use crate::store::{Filter, Page, PageSize, PrefixSearch, RecordSearch};
+use crate::store::{Filter, Page, PageSize, RecordSearch, SkuPrefixSearch};
 
 /// The records that [`Inventory::list`] returns. They are in all warehouses unless one is set.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -116,7 +116,9 @@ impl Inventory {
                 variant_ids: ids.iter().copied().map(Id::new).collect::<Result<_, _>>()?,
                 warehouse_id: warehouse_id.unwrap_or_default(),
             },
-            Criterion::Skus(skus) => return self.list_skus(skus, warehouse_id, cursor, size).await,
+            Criterion::Skus(skus) => {
+                return self.list_by_skus(skus, warehouse_id, cursor, size).await;
+            }
             Criterion::SkuPrefix(prefix) => {
                 return self
                     .list_by_prefix(prefix, warehouse_id, cursor, size)
@@ -129,10 +131,11 @@ impl Inventory {
             until: Some(self.search_deadline()),
         };
         let page = self.store().search(&search, cursor, size);
-        self.read_from_database(WriteBackScope::Nothing, page).await
+        self.write_back_then_read(WriteBackScope::Nothing, page)
+            .await
     }
 
-    async fn list_skus(
+    async fn list_by_skus(
         &self,
         skus: &[String],
         warehouse_id: Option<Id>,
@@ -142,8 +145,11 @@ impl Inventory {
         let skus: Result<Vec<_>, _> = skus.iter().map(|sku| Sku::new(sku)).collect();
         let variants = self.variants_of(&skus?).await?;
         let ids: Vec<_> = variants.into_values().collect();
-        let page = self.store().list_variants(&ids, warehouse_id, cursor, size);
-        self.read_from_database(WriteBackScope::Nothing, page).await
+        let page = self
+            .store()
+            .list_records_of_variants(&ids, warehouse_id, cursor, size);
+        self.write_back_then_read(WriteBackScope::Nothing, page)
+            .await
     }
 
     async fn list_by_prefix(
@@ -158,17 +164,21 @@ impl Inventory {
                 "sku_prefix: expected 1 to {MAX_SKU} bytes without control characters"
             )));
         }
-        let search = PrefixSearch {
+        let search = SkuPrefixSearch {
             prefix,
             warehouse_id,
             until: self.search_deadline(),
         };
-        let Some(page) = self.store().search_by_prefix(&search, cursor, size).await? else {
+        let Some(page) = self
+            .store()
+            .search_by_sku_prefix(&search, cursor, size)
+            .await?
+        else {
             let reason = "the cursor belongs to another list, or its SKU was renamed; \
                           start again without a cursor";
             return Err(Error::invalid(reason));
         };
-        self.read_from_database(WriteBackScope::Nothing, async { Ok(page) })
+        self.write_back_then_read(WriteBackScope::Nothing, async { Ok(page) })
             .await
     }
 
@@ -186,7 +196,7 @@ impl Inventory {
         let key = self.key(name).await?;
         let page = self.store().history(key, cursor, size);
         let page = self
-            .read_from_database(WriteBackScope::Record(key), page)
+            .write_back_then_read(WriteBackScope::Record(key), page)
             .await?;
         if page.items.is_empty() {
             // Read the record to fail with `not_found` if it does not exist. An empty page alone
@@ -205,9 +215,9 @@ impl Inventory {
     ) -> Result<Page<WithSku<Hold>>, Error> {
         let key = self.key(name).await?;
         let record = self.repository().get(key).await?;
-        let page = self.store().open_holds(record.id, cursor, size);
+        let page = self.store().open_holds_of_record(record.id, cursor, size);
         let page = self
-            .read_from_database(WriteBackScope::Record(key), page)
+            .write_back_then_read(WriteBackScope::Record(key), page)
             .await?;
         self.page_with_skus(page, |hold| hold.key).await
     }
@@ -225,26 +235,26 @@ impl Inventory {
         let warehouse_id = warehouse_id.map(Id::new).transpose()?;
         let page = self
             .store()
-            .holds_in_warehouse(&order_id, warehouse_id, cursor, size);
-        let page = self.read_from_database(WriteBackScope::All, page).await?;
+            .order_holds_in_warehouse(&order_id, warehouse_id, cursor, size);
+        let page = self.write_back_then_read(WriteBackScope::All, page).await?;
         self.page_with_skus(page, |hold| hold.key).await
     }
 
     /// Returns how far consumers can read the log. `earlier` is the result of the previous call.
     pub(crate) async fn feed_head(&self, earlier: &FeedHead) -> Result<FeedHead, Error> {
-        Ok(self.store().feed_head(earlier).await?)
+        Ok(self.store().read_and_advance_feed_head(earlier).await?)
     }
 
     /// Returns the next page of changes between a cursor and the head, or `None` if some of them
     /// have been pruned.
-    pub(crate) async fn changes(
+    pub(crate) async fn read_change_page(
         &self,
         after: &ChangeCursor,
         head: &FeedHead,
     ) -> Result<Option<ChangePage>, Error> {
-        let changes = self.store().changes(after, head);
+        let changes = self.store().changes_after(after, head);
         let Some(changes) = self
-            .read_from_database(WriteBackScope::Nothing, changes)
+            .write_back_then_read(WriteBackScope::Nothing, changes)
             .await?
         else {
             return Ok(None);

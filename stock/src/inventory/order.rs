@@ -90,13 +90,16 @@ impl Inventory {
     ///
     /// As [`apply`](Self::apply).
     pub async fn apply_order(&self, request: OrderRequest) -> Result<Answer, Error> {
-        Ok(self.run_order(request).await?.answer)
+        Ok(self.apply_order_with_lost_lines(request).await?.answer)
     }
 
     /// Like [`apply_order`](Self::apply_order), but also returns the lines that the order has lost
     /// to expiry.
-    pub(crate) async fn run_order(&self, request: OrderRequest) -> Result<FullAnswer, Error> {
-        let keys = request.line_keys();
+    pub(crate) async fn apply_order_with_lost_lines(
+        &self,
+        request: OrderRequest,
+    ) -> Result<FullAnswer, Error> {
+        let keys = request.first_key_of_each_line();
         let order_id = request.order_id.clone();
         let is_lock = matches!(request.verb, Verb::Lock { .. });
         let error = match run_order(self.repository(), request).await {
@@ -137,7 +140,7 @@ impl<'a> Order<'a> {
     /// or fails with `insufficient_stock`. It never takes more than those, so a second payment
     /// takes nothing.
     pub fn reserve(&self) -> Call<'a, MoveOrder> {
-        self.move_call(Ok(Verb::Reserve))
+        self.move_order_call(Ok(Verb::Reserve))
     }
 
     /// The order is over: unlocks its locked units, releases the paid ones, and gives up the
@@ -146,23 +149,23 @@ impl<'a> Order<'a> {
     ///
     /// Succeeds for a known order in any state, and fails with `not_found` for an unknown one.
     pub fn cancel(&self) -> Call<'a, MoveOrder> {
-        self.move_call(Ok(Verb::Cancel))
+        self.move_order_call(Ok(Verb::Cancel))
     }
 
     /// Unlocks all its locked units. Unlike after [`cancel`](Self::cancel), a late payment can
     /// still take expired units.
     pub fn unlock(&self) -> Call<'a, MoveOrder> {
-        self.move_call(Ok(Verb::Unlock))
+        self.move_order_call(Ok(Verb::Unlock))
     }
 
     /// The order was refunded: releases all its reserved units.
     pub fn release(&self) -> Call<'a, MoveOrder> {
-        self.move_call(Ok(Verb::Release))
+        self.move_order_call(Ok(Verb::Release))
     }
 
     /// The order was shipped: deducts all its reserved units.
     pub fn deduct(&self) -> Call<'a, MoveOrder> {
-        self.move_call(Ok(Verb::Deduct))
+        self.move_order_call(Ok(Verb::Deduct))
     }
 
     /// Shipped units came back: makes them available again. Fails with `hold_exceeded` beyond the
@@ -172,16 +175,16 @@ impl<'a> Order<'a> {
         &self,
         lines: impl IntoIterator<Item = impl Into<Line>>,
     ) -> Call<'a, MoveOrder> {
-        self.move_call(Ok(Verb::Return)).lines(lines)
+        self.move_order_call(Ok(Verb::Return)).lines(lines)
     }
 
     /// Sets when all its locked units expire, counted from now and rounded up to seconds. The time
     /// may be shorter than the present one. Fails like [`reserve`](Self::reserve).
     pub fn extend(&self, expires_in: Duration) -> Call<'a, MoveOrder> {
-        self.move_call(round_up_to_seconds(expires_in).map(Verb::Extend))
+        self.move_order_call(round_up_to_seconds(expires_in).map(Verb::Extend))
     }
 
-    fn move_call(&self, verb: Result<Verb, InvalidRequest>) -> Call<'a, MoveOrder> {
+    fn move_order_call(&self, verb: Result<Verb, InvalidRequest>) -> Call<'a, MoveOrder> {
         let order_id = self.id.clone();
         Call::new(
             self.inventory,
@@ -228,13 +231,16 @@ impl Call<'_, LockOrder> {
     ///
     /// As [`Call`].
     pub async fn with_expired(self) -> Result<(Answer, Vec<ExpiredLine>), Error> {
-        let full = self.inventory.run_order(self.request().await?).await?;
+        let full = self
+            .inventory
+            .apply_order_with_lost_lines(self.build_request().await?)
+            .await?;
         let line = |LostLine { key, quantity }| ExpiredLine { key, quantity };
         Ok((full.answer, full.lost_lines.into_iter().map(line).collect()))
     }
 
     /// Checks the call and looks up its SKUs. Returns its request without sending it.
-    pub(crate) async fn request(&self) -> Result<OrderRequest, Error> {
+    pub(crate) async fn build_request(&self) -> Result<OrderRequest, Error> {
         let options = self.checked_options()?;
         let verb = Verb::Lock {
             expires_in: self
@@ -256,7 +262,11 @@ impl<'a> IntoFuture for Call<'a, LockOrder> {
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move { self.inventory.apply_order(self.request().await?).await })
+        Box::pin(async move {
+            self.inventory
+                .apply_order(self.build_request().await?)
+                .await
+        })
     }
 }
 
@@ -269,7 +279,7 @@ impl Call<'_, MoveOrder> {
     }
 
     /// Checks the call and looks up its SKUs. Returns its request without sending it.
-    pub(crate) async fn request(&self) -> Result<OrderRequest, Error> {
+    pub(crate) async fn build_request(&self) -> Result<OrderRequest, Error> {
         let verb = self.action.verb.clone()?;
         let mut request = order_request(self.checked_options()?, &self.action.order_id, verb)?;
         if let Some(lines) = &self.action.lines {
@@ -290,7 +300,11 @@ impl<'a> IntoFuture for Call<'a, MoveOrder> {
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move { self.inventory.apply_order(self.request().await?).await })
+        Box::pin(async move {
+            self.inventory
+                .apply_order(self.build_request().await?)
+                .await
+        })
     }
 }
 

@@ -64,9 +64,11 @@ impl Order<'_> {
     ) -> Result<Option<OrderStatus>, Error> {
         let inventory = self.inventory;
         let order_id = OrderId::new(&self.id)?;
-        let page = inventory.store().order_lines(&order_id, cursor, size);
         let page = inventory
-            .read_from_database(WriteBackScope::All, page)
+            .store()
+            .order_holds_in_key_order(&order_id, cursor, size);
+        let page = inventory
+            .write_back_then_read(WriteBackScope::All, page)
             .await?;
         let Some(first) = page.items.first() else {
             return Ok(None);

@@ -38,7 +38,7 @@ pub(super) trait NoteVersions {
 impl Inventory {
     /// Waits for the pending orders in `write_back`, runs the query, and tells the cache which
     /// versions it returned.
-    pub(super) async fn read_from_database<T: NoteVersions>(
+    pub(super) async fn write_back_then_read<T: NoteVersions>(
         &self,
         write_back: WriteBackScope<'_>,
         read: impl Future<Output = Result<T, StoreError>>,
@@ -47,8 +47,8 @@ impl Inventory {
             match write_back {
                 WriteBackScope::Nothing => {}
                 WriteBackScope::Record(key) => self.repository().write_back(&[key]).await?,
-                WriteBackScope::Request(id) => resident.write_back_request(id).await?,
-                WriteBackScope::All => self.write_back().await?,
+                WriteBackScope::Request(id) => resident.wait_for_request_write_back(id).await?,
+                WriteBackScope::All => self.wait_for_write_back().await?,
             }
         }
         let found = read.await?;
@@ -68,7 +68,7 @@ impl Inventory {
         }
         let rows = self.store().read_many(keys);
         let rows = self
-            .read_from_database(WriteBackScope::Nothing, rows)
+            .write_back_then_read(WriteBackScope::Nothing, rows)
             .await?;
         Ok(rows
             .iter()
@@ -87,9 +87,11 @@ impl Inventory {
         for variant_ids in variant_ids.chunks(MAX_PAGE as usize) {
             let mut cursor = Some(0);
             while cursor.is_some() {
-                let page = self.store().list_variants(variant_ids, None, cursor, size);
                 let page = self
-                    .read_from_database(WriteBackScope::Nothing, page)
+                    .store()
+                    .list_records_of_variants(variant_ids, None, cursor, size);
+                let page = self
+                    .write_back_then_read(WriteBackScope::Nothing, page)
                     .await?;
                 records.extend(page.items.iter().map(|record| record.item));
                 cursor = page.next;
@@ -105,26 +107,26 @@ impl Inventory {
     }
 
     /// Waits until the database has all orders that Redis has accepted for resident records.
-    pub(crate) async fn write_back(&self) -> Result<(), Error> {
+    pub(crate) async fn wait_for_write_back(&self) -> Result<(), Error> {
         Ok(self.repository().write_back(&[]).await?)
     }
 }
 
 impl NoteVersions for StockRow {
     fn note_versions(&self, cache: &Cached) {
-        cache.note_exists(&self.record);
+        cache.note_existence_seen_by_caller(&self.record);
     }
 }
 
 impl NoteVersions for WithSku<StockRecord> {
     fn note_versions(&self, cache: &Cached) {
-        cache.note_exists(&self.item);
+        cache.note_existence_seen_by_caller(&self.item);
     }
 }
 
 impl NoteVersions for LogEntry {
     fn note_versions(&self, cache: &Cached) {
-        cache.note_version(self.key, self.version);
+        cache.note_version_seen_by_caller(self.key, self.version);
     }
 }
 

@@ -17,7 +17,7 @@ use crate::domain::unit_of_work::Answer;
 use crate::engine::Job;
 
 /// The maximum number of warehouses to list in an error message.
-const MAX_LISTED_WAREHOUSES: usize = 10;
+const MAX_WAREHOUSES_IN_HINT: usize = 10;
 
 /// The response to a request that was applied earlier.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl Inventory {
         for (index, change) in request.changes.iter().enumerate() {
             change
                 .check()
-                .map_err(|error| Error::from(error).at_index(index))?;
+                .map_err(|error| Error::from(error).at_line_index(index))?;
             keys.push(change.key);
         }
         match self.repository().run(Job::new(request)).await {
@@ -59,7 +59,7 @@ impl Inventory {
     /// can. Returns their results in the same order. A request fails quickly, rather than waiting,
     /// if another transaction keeps its rows locked.
     #[cfg(feature = "service")]
-    pub(crate) async fn apply_each(
+    pub(crate) async fn apply_independently(
         &self,
         requests: impl Iterator<Item = Request>,
     ) -> Vec<Result<Answer, Error>> {
@@ -75,7 +75,7 @@ impl Inventory {
     /// Adds context to an error: the order's totals if the order lacks the units, or the warehouses
     /// that have the item if the record was not found.
     pub(super) async fn explain_error(&self, error: Error) -> Error {
-        match error.order_id().cloned() {
+        match error.order_lacking_units().cloned() {
             Some(order_id) => self.add_order_totals(error, &order_id).await,
             None => self.add_warehouse_hint(error).await,
         }
@@ -84,7 +84,7 @@ impl Inventory {
     /// Adds the totals of an order to an error. If they cannot be read, returns the read error
     /// instead, because a rejection without the totals could make a shop refund a paid order.
     pub(super) async fn add_order_totals(&self, error: Error, order_id: &OrderId) -> Error {
-        match Box::pin(self.store().all_holds(order_id)).await {
+        match Box::pin(self.store().all_holds_unless_too_many(order_id)).await {
             Ok(Some(holds)) => error
                 .with_totals(OrderTotals::of(&holds))
                 .with_explanation(describe_history(&holds)),
@@ -99,17 +99,17 @@ impl Inventory {
         let Some(key) = error.key().filter(|_| error.code() == Code::NotFound) else {
             return error;
         };
-        let warehouses = match Box::pin(self.store().warehouses_of(key.variant_id)).await {
+        let warehouses = match Box::pin(self.store().some_warehouses_of(key.variant_id)).await {
             Ok(warehouses) if !warehouses.is_empty() => warehouses,
             _ => return error,
         };
         let mut listed = Vec::from_iter(
             warehouses
                 .iter()
-                .take(MAX_LISTED_WAREHOUSES)
+                .take(MAX_WAREHOUSES_IN_HINT)
                 .map(ToString::to_string),
         );
-        if warehouses.len() > MAX_LISTED_WAREHOUSES {
+        if warehouses.len() > MAX_WAREHOUSES_IN_HINT {
             listed.push("…".into());
         }
         let listed = listed.join(", ");
@@ -121,7 +121,7 @@ impl Inventory {
     /// Returns the response to the request with this id. `None` if it was not applied yet: it may
     /// still be in flight.
     pub async fn earlier_answer(&self, id: &RequestId) -> Result<Option<EarlierAnswer>, Error> {
-        let entries = self.find_request(id).await?;
+        let entries = self.log_entries_of_request(id).await?;
         if entries.is_empty() {
             return Ok(None);
         }
@@ -143,14 +143,17 @@ impl Inventory {
 
     /// Returns the log entries of an acknowledged request. If the request is still only in Redis,
     /// waits for it to reach the database.
-    pub(super) async fn find_request(&self, id: &RequestId) -> Result<Vec<LogEntry>, Error> {
+    pub(super) async fn log_entries_of_request(
+        &self,
+        id: &RequestId,
+    ) -> Result<Vec<LogEntry>, Error> {
         let search = || self.store().find_requests(std::slice::from_ref(id));
         let entries = self
-            .read_from_database(WriteBackScope::Nothing, search())
+            .write_back_then_read(WriteBackScope::Nothing, search())
             .await?;
         if entries.is_empty() && self.instance.resident().is_some() {
             return self
-                .read_from_database(WriteBackScope::Request(id), search())
+                .write_back_then_read(WriteBackScope::Request(id), search())
                 .await;
         }
         Ok(entries)
@@ -169,7 +172,7 @@ impl Inventory {
         wanted.dedup();
         let holds = self.store().find_holds(&wanted);
         let holds = self
-            .read_from_database(WriteBackScope::Nothing, holds)
+            .write_back_then_read(WriteBackScope::Nothing, holds)
             .await?;
         self.with_skus(holds, |hold| hold.key).await
     }

@@ -28,7 +28,7 @@ use crate::store::MAX_PAGE;
 const MAX_CACHED_BINDINGS: usize = 100_000;
 
 /// How long a binding stays cached.
-const BINDING_TTL: Duration = Duration::from_secs(300);
+const BINDING_CACHE_TTL: Duration = Duration::from_secs(300);
 
 /// A cache of the bindings between SKUs and variants, in both directions.
 pub(super) struct SkuCache {
@@ -84,13 +84,13 @@ impl Inventory {
         let mut skus = Vec::new();
         for (index, name) in names.iter().enumerate() {
             if let Some(sku) = name.named_sku() {
-                skus.push(Sku::new(sku).map_err(|error| Error::from(error).at_index(index))?);
+                skus.push(Sku::new(sku).map_err(|error| Error::from(error).at_line_index(index))?);
             }
         }
         let variants = self.variants_of(&skus).await?;
         let keys = names.iter().map(|name| key_of(name, &variants));
         keys.enumerate()
-            .map(|(index, key)| key.map_err(|error| error.at_index(index)))
+            .map(|(index, key)| key.map_err(|error| error.at_line_index(index)))
             .collect()
     }
 
@@ -104,7 +104,7 @@ impl Inventory {
         let is_unknown = |error: &Error| matches!(error.kind(), ErrorKind::UnknownSku { .. });
         let keys = self.keys(names).await;
         if !keys.as_ref().is_err_and(is_unknown)
-            || Box::pin(self.find_request(id)).await?.is_empty()
+            || Box::pin(self.log_entries_of_request(id)).await?.is_empty()
         {
             return keys;
         }
@@ -123,7 +123,7 @@ impl Inventory {
     /// Returns the variants of these SKUs, which may be former ones. Unknown SKUs are left out.
     pub async fn variants_of(&self, skus: &[Sku]) -> Result<HashMap<Sku, Id>, Error> {
         let cache = &self.skus.variants;
-        let invalidations = self.clear_count();
+        let invalidations = self.record_cache_clear_count();
         let renames = self.sku_invalidation_count();
         let (mut found, missing) = cache.look_up(skus, invalidations);
         for skus in missing.chunks(MAX_PAGE as usize) {
@@ -188,11 +188,11 @@ impl Inventory {
     /// How many times the cached SKUs of variants were invalidated, by a rename or by clearing the
     /// cache.
     fn sku_invalidation_count(&self) -> u64 {
-        self.clear_count() + self.skus.renames.load(Ordering::SeqCst)
+        self.record_cache_clear_count() + self.skus.renames.load(Ordering::SeqCst)
     }
 
     /// How many times the record cache has been cleared.
-    fn clear_count(&self) -> u64 {
+    fn record_cache_clear_count(&self) -> u64 {
         self.instance.cache().map_or(0, Cached::clear_count)
     }
 }
@@ -248,7 +248,7 @@ impl<K: Clone + Hash + Ord, V: Clone> BindingCache<K, V> {
     }
 
     fn insert(&self, key: K, value: V, invalidations: u64) {
-        let expires = Instant::now() + BINDING_TTL;
+        let expires = Instant::now() + BINDING_CACHE_TTL;
         self.0.lock().insert(
             key,
             CacheEntry {

@@ -27,11 +27,15 @@ impl Inventory {
     ///
     /// The variant may still be renamed. Retry the call to be sure.
     pub async fn rename_sku(&self, from: &str, to: &str) -> Result<Sku, Error> {
-        Ok(self.rename(from, to).await?.sku)
+        Ok(self.rename_sku_returning_binding(from, to).await?.sku)
     }
 
     /// Like [`rename_sku`](Self::rename_sku), and also returns the variant.
-    pub(crate) async fn rename(&self, from: &str, to: &str) -> Result<SkuBinding, Error> {
+    pub(crate) async fn rename_sku_returning_binding(
+        &self,
+        from: &str,
+        to: &str,
+    ) -> Result<SkuBinding, Error> {
         let from = Sku::new(from)?;
         let to = Sku::new(to)?;
         let renamed = retry_on_conflict(|| self.try_to_rename(&from, &to)).await;
@@ -61,7 +65,7 @@ impl Inventory {
         if is_former || from == to {
             return Ok(present.clone());
         }
-        self.store().rename(present, to).await?;
+        self.store().rename_variant_sku(present, to).await?;
         Ok(SkuBinding {
             sku: to.clone(),
             variant_id: present.variant_id,
@@ -70,31 +74,37 @@ impl Inventory {
 
     /// Atomically moves all records of each variant to the product that `products` maps the variant
     /// to. The call can be retried.
-    pub(crate) async fn regroup(&self, products: &HashMap<Id, Id>) -> Result<(), Error> {
+    pub(crate) async fn move_variants_to_products(
+        &self,
+        products: &HashMap<Id, Id>,
+    ) -> Result<(), Error> {
         let variant_ids: Vec<_> = products.keys().copied().collect();
         let records = self.records_of_variants(&variant_ids).await?;
         let mut keys: Vec<_> = records.iter().map(|record| record.key).collect();
         keys.sort_unstable();
-        let result = retry_on_conflict(|| self.try_to_regroup(&keys, products)).await;
+        let result = retry_on_conflict(|| self.try_to_move_variants(&keys, products)).await;
         // Refresh the cache even after an error, because the commit may have taken effect.
         if let Some(cache) = self.instance.cache() {
-            cache.refresh(keys).await;
+            cache.refresh_from_database(keys).await;
         }
         result
     }
 
-    async fn try_to_regroup(
+    async fn try_to_move_variants(
         &self,
         keys: &[StockKey],
         products: &HashMap<Id, Id>,
     ) -> Result<(), Error> {
         let reason = Reason::new(REGROUP_LOG_REASON)?;
         let work = async {
-            let result = self.store().regroup(keys, products, &reason).await?;
+            let result = self
+                .store()
+                .regroup_into_products(keys, products, &reason)
+                .await?;
             result.map_err(Error::from)
         };
         match self.instance.resident() {
-            Some(resident) => resident.while_released(keys, work).await,
+            Some(resident) => resident.with_records_moved_to_database(keys, work).await,
             None => work.await,
         }
     }

@@ -15,10 +15,10 @@ use crate::error_chain::chain;
 
 /// The key that records which database the records in this Redis belong to. It identifies the
 /// database by its server or cluster.
-pub(crate) const DATABASE_IDENTITY_KEY: &str = "product_stock:identity";
+pub(crate) const OWNING_DATABASE_IDENTITY_KEY: &str = "product_stock:identity";
 
 /// The key under which earlier releases record the same database, identified by its address.
-pub(crate) const DATABASE_ADDRESS_KEY: &str = "product_stock:database";
+pub(crate) const LEGACY_DATABASE_ADDRESS_KEY: &str = "product_stock:database";
 
 /// The pause after the first failure. It doubles with each further one.
 const FIRST_RECONNECT_DELAY: Duration = Duration::from_millis(100);
@@ -69,7 +69,7 @@ impl Connection {
             .get_multiplexed_async_connection_with_config(&config)
             .await;
         let mut commands = commands.map_err(strip_command_arguments)?;
-        check_server_mode(&mut commands).await?;
+        reject_cluster_or_sentinel(&mut commands).await?;
         Ok(Self { commands, end })
     }
 
@@ -82,12 +82,12 @@ impl Connection {
         let mut pipeline = redis::pipe();
         pipeline
             .cmd("SET")
-            .arg(DATABASE_IDENTITY_KEY)
+            .arg(OWNING_DATABASE_IDENTITY_KEY)
             .arg(database)
             .arg("NX")
             .ignore()
             .cmd("GET")
-            .arg(DATABASE_IDENTITY_KEY);
+            .arg(OWNING_DATABASE_IDENTITY_KEY);
         match pipeline.query_async::<(String,)>(&mut self.commands).await {
             Ok((other,)) if other != database => tracing::warn!(
                 database,
@@ -106,7 +106,7 @@ impl Connection {
 
 /// Rejects a node of Redis Cluster, a Sentinel, and a sharded database. They accept a connection,
 /// and then reject most commands.
-async fn check_server_mode(commands: &mut MultiplexedConnection) -> RedisResult<()> {
+async fn reject_cluster_or_sentinel(commands: &mut MultiplexedConnection) -> RedisResult<()> {
     let mut hello = redis::cmd("HELLO");
     let facts: HashMap<String, Value> = hello.arg(3).query_async(commands).await?;
     let mode = facts.get("mode").map(redis::from_redis_value_ref::<String>);
@@ -127,9 +127,9 @@ async fn check_server_mode(commands: &mut MultiplexedConnection) -> RedisResult<
 /// calls.
 async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
     let script = Script::new("return 0");
-    let mut call = script.key(DATABASE_IDENTITY_KEY);
+    let mut call = script.key(OWNING_DATABASE_IDENTITY_KEY);
     match call
-        .key(DATABASE_ADDRESS_KEY)
+        .key(LEGACY_DATABASE_ADDRESS_KEY)
         .invoke_async::<()>(commands)
         .await
     {
@@ -169,7 +169,7 @@ pub(crate) struct ReconnectBackoff {
 impl ReconnectBackoff {
     /// Logs each cause once. Returns how long to wait before the next attempt, so that a server
     /// that rejects its clients is not flooded with login attempts.
-    pub(crate) fn record_failure(
+    pub(crate) fn note_failure_and_next_delay(
         &mut self,
         redis: &ConnectionInfo,
         error: &RedisError,
@@ -197,7 +197,7 @@ mod tests {
         );
         let redis = "redis://redis".into_connection_info().unwrap();
         let pauses: Vec<_> = (0..20)
-            .map(|_| failures.record_failure(&redis, &error))
+            .map(|_| failures.note_failure_and_next_delay(&redis, &error))
             .collect();
         assert!(pauses[0] < Duration::from_millis(101), "{pauses:?}");
         assert!(

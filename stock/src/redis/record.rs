@@ -52,7 +52,7 @@ pub(crate) fn parse_record(key: StockKey, values: &[Value]) -> Option<StockRecor
 
 /// The channel for messages between instances that use this database number. Redis shares channels
 /// across all database numbers, so the name includes the number unless it is 0.
-pub(crate) fn channel_name(db: i64) -> String {
+pub(crate) fn cache_channel_name(db: i64) -> String {
     if db == 0 {
         "product_stock:changed".to_owned()
     } else {
@@ -139,7 +139,7 @@ mod tests {
     #[test]
     fn each_redis_database_number_has_its_own_invalidation_channel() {
         assert_eq!(
-            (channel_name(0), channel_name(1)),
+            (cache_channel_name(0), cache_channel_name(1)),
             (
                 "product_stock:changed".into(),
                 "product_stock:changed:1".into()

@@ -53,9 +53,9 @@ use tokio_util::task::TaskTracker;
 
 use self::batcher::Batcher;
 use self::redis::{NewOrder, ResidentRedis, TakeResult};
-use self::request_ids::IdUse;
+use self::request_ids::RequestIdUsage;
 use self::residence::ResidenceCache;
-use self::sync::SyncTask;
+use self::sync::WriteBackTask;
 use super::{BoxFuture, Redlocked, StockRepository, into_public_result};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
@@ -118,7 +118,7 @@ pub struct Resident {
     log_lookups: Batcher<RequestId, bool>,
     order_batcher: Batcher<NewOrder, TakeResult>,
     residences: ResidenceCache,
-    sync: Arc<SyncTask>,
+    sync: Arc<WriteBackTask>,
     tasks: TaskTracker,
     retry_timeout: Duration,
 }
@@ -145,13 +145,13 @@ impl Resident {
     ) -> Result<Self, RepositoryError> {
         let redis = config.redis.map_err(redis::unavailable_error)?;
         let redis = Arc::new(ResidentRedis::new(redis, config.database, config.backlog));
-        redis.backlog().await?;
+        redis.pending_order_count().await?;
         journal::migrate_to_database(&redis, &store).await?;
         let (batcher_store, batcher_redis) = (store.clone(), redis.clone());
         let log_lookups = Batcher::new(move |ids| request::are_logged(batcher_store.clone(), ids));
         let order_batcher = Batcher::new(move |orders| batcher_redis.clone().take_orders(orders));
         let db_repository = Redlocked::new(store, redlock.clone());
-        let sync = SyncTask::new(redis.clone(), db_repository.clone(), redlock, config.lag);
+        let sync = WriteBackTask::new(redis.clone(), db_repository.clone(), redlock, config.lag);
         let (sync, tasks) = (Arc::new(sync), TaskTracker::new());
         tasks.spawn(sync.clone().run());
         Ok(Self {
@@ -209,20 +209,23 @@ impl Resident {
     ///
     /// Cancel-safe.
     pub async fn ping(&self) -> Result<(), RepositoryError> {
-        self.redis.backlog().await.map(drop)
+        self.redis.pending_order_count().await.map(drop)
     }
 
     /// Whether Redis rejects orders because it has reached `maxmemory`.
-    pub(crate) async fn is_full(&self) -> bool {
+    pub(crate) async fn is_redis_out_of_memory(&self) -> bool {
         self.redis.is_full().await
     }
 
     /// If an order with this request id is pending in Redis, waits until it has been written to the
     /// database.
-    pub(crate) async fn write_back_request(&self, id: &RequestId) -> Result<(), RepositoryError> {
-        match self.redis.id_use(id).await? {
-            IdUse::Waiting => self.settle(self.retry_timeout).await,
-            IdUse::Claimed | IdUse::Idle { .. } => Ok(()),
+    pub(crate) async fn wait_for_request_write_back(
+        &self,
+        id: &RequestId,
+    ) -> Result<(), RepositoryError> {
+        match self.redis.read_id_usage(id).await? {
+            RequestIdUsage::Waiting => self.settle(self.retry_timeout).await,
+            RequestIdUsage::Claimed | RequestIdUsage::Idle { .. } => Ok(()),
         }
     }
 }
@@ -248,7 +251,7 @@ impl StockRepository for Resident {
     /// The record with the units that Redis has promised. Its version is the one that was written
     /// last.
     fn get(&self, key: StockKey) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {
-        Box::pin(self.read_with_pending(key))
+        Box::pin(self.read_with_pending_locked(key))
     }
 
     fn write_back<'a>(

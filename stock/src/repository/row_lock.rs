@@ -42,6 +42,6 @@ impl StockRepository for RowLock {
     }
 
     fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
-        Box::pin(self.engine.run_together(jobs))
+        Box::pin(self.engine.run_background_batch(jobs))
     }
 }

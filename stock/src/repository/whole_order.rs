@@ -16,7 +16,7 @@ use crate::engine::{Job, JobError, JobResult};
 use crate::store::{Store, StoreError};
 
 /// How many times a request is tried if its transaction keeps finding that it needs other rows.
-const MAX_ATTEMPTS: u32 = 8;
+const MAX_ATTEMPTS_TO_FIND_ROWS: u32 = 8;
 
 /// Runs a request for a whole order.
 pub(crate) async fn run_order<R: StockRepository + ?Sized>(
@@ -36,21 +36,21 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
         request.add_rows_to_lock(keys);
         Job::new(request)
     };
-    let mut job = job_with(&likely_rows(store, &request).await?);
+    let mut job = job_with(&guess_rows_to_lock(store, &request).await?);
     let mut needed = Vec::new();
-    for _ in 1..MAX_ATTEMPTS {
-        remember_other_warehouses(store, &job.keys);
+    for _ in 1..MAX_ATTEMPTS_TO_FIND_ROWS {
+        flag_holds_outside_default_warehouse(store, &job.keys);
         match repository.run(job).await {
             Err(JobError::NeedsRows { keys, .. }) => needed.extend(keys),
             contended @ Err(JobError::Error(RepositoryError::LockContended { .. })) => {
                 // The job could not get the lock of a record. That may be the wrong record, because
-                // `likely_rows` guesses the default warehouse for a line that names none. Note
-                // whether the order has units in other warehouses, so that the client's retry looks
-                // its records up instead.
+                // `guess_rows_to_lock` guesses the default warehouse for a line that names none.
+                // Note whether the order has units in other warehouses, so that the
+                // client's retry looks its records up instead.
                 let holds = Box::pin(store.holds_for_request(&request))
                     .await
                     .unwrap_or_default();
-                remember_other_warehouses(store, holds.iter().map(|row| &row.hold.key));
+                flag_holds_outside_default_warehouse(store, holds.iter().map(|row| &row.hold.key));
                 return contended;
             }
             result => return result,
@@ -62,7 +62,7 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
 
 /// Returns the rows in which a request, such as a payment, probably moves units. Empty for a lock,
 /// whose lines name its rows.
-async fn likely_rows(store: &Store, request: &Request) -> Result<Vec<StockKey>, StoreError> {
+async fn guess_rows_to_lock(store: &Store, request: &Request) -> Result<Vec<StockKey>, StoreError> {
     let Some(order) = request
         .order
         .as_ref()
@@ -105,14 +105,17 @@ fn rows_of_holds(order: &WholeOrder, holds: &[&HoldRow]) -> Vec<StockKey> {
         return order.records_to_clear(holds);
     }
     if !order.kind.lines().is_empty() {
-        return order.records_of_lines(holds);
+        return order.records_needed_by_lines(holds);
     }
-    let changes = order.changes_of_holds(holds).unwrap_or_default();
+    let changes = order.changes_derived_from_holds(holds).unwrap_or_default();
     changes.iter().map(|change| change.key).collect()
 }
 
 /// Sets `has_holds_elsewhere` if any of an order's records is outside the default warehouse.
-fn remember_other_warehouses<'a>(store: &Store, keys: impl IntoIterator<Item = &'a StockKey>) {
+fn flag_holds_outside_default_warehouse<'a>(
+    store: &Store,
+    keys: impl IntoIterator<Item = &'a StockKey>,
+) {
     if keys
         .into_iter()
         .any(|key| key.warehouse_id != Id::default())

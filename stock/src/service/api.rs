@@ -40,7 +40,9 @@ pub(super) fn router(mode: Mode, needs_token: bool) -> Router<App> {
     let reject =
         async move |route: MatchedPath| method_not_allowed(paths.get_path_item(route.as_str()));
     router
-        .merge(pages::router(description::to_json(&description)))
+        .merge(pages::router(description::to_json_with_examples(
+            &description,
+        )))
         .fallback(unknown_path)
         .method_not_allowed_fallback(reject)
 }

@@ -98,7 +98,7 @@ impl AppState {
     /// Announces the shutdown to load balancers, and to the instances that forward requests here.
     pub(super) fn start_draining(&self) {
         if let Some(forwarding) = &self.forwarding {
-            forwarding.leave();
+            forwarding.step_down_for_shutdown();
         }
         self.is_draining.store(true, Ordering::Relaxed);
     }
@@ -110,7 +110,7 @@ impl AppState {
 
     /// Acquires a permit to stream the control room's data. Hold it for as long as the stream is
     /// open.
-    pub(super) fn acquire_stream_permit(&self) -> Result<OwnedSemaphorePermit, Problem> {
+    pub(super) fn acquire_control_room_permit(&self) -> Result<OwnedSemaphorePermit, Problem> {
         self.watchers
             .clone()
             .try_acquire_owned()
@@ -134,7 +134,7 @@ impl AppState {
     }
 
     /// Runs a read with a permit and the request timeout. Cancelled when the client disconnects.
-    pub(super) async fn read<T>(
+    pub(super) async fn run_read<T>(
         &self,
         read: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Problem> {
@@ -142,11 +142,11 @@ impl AppState {
             .reads
             .try_acquire()
             .map_err(|_| Problem::overloaded())?;
-        self.with_timeout(read).await
+        self.with_request_timeout(read).await
     }
 
-    /// Like [`read`](Self::read), for a request that has a permit already.
-    pub(super) async fn with_timeout<T>(
+    /// Like [`run_read`](Self::run_read), for a request that has a permit already.
+    pub(super) async fn with_request_timeout<T>(
         &self,
         read: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Problem> {
@@ -162,7 +162,7 @@ impl AppState {
         work: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Problem> {
         Ok(self
-            .start_write(permit, work)
+            .run_uncancellable_with_timeout(permit, work)
             .await
             .ok_or_else(timeout_problem)?
             .map_err(|_| Problem::internal())??)
@@ -171,7 +171,7 @@ impl AppState {
     /// Runs the change with this request id, and counts its outcome in the metrics. The change
     /// keeps running if the client disconnects. If the request times out, its outcome is reported
     /// as unknown.
-    pub(super) async fn apply<T: Borrow<Answer> + Send + 'static>(
+    pub(super) async fn run_change_and_count_outcome<T: Borrow<Answer> + Send + 'static>(
         &self,
         permit: WritePermit,
         id: RequestId,
@@ -181,12 +181,12 @@ impl AppState {
         let requests = self.room.requests.clone();
         let started = Instant::now();
         let work = work.inspect(move |answer| {
-            requests.count(
+            requests.record_outcome_and_latency(
                 answer.as_ref().map(T::borrow).map_err(Error::kind),
                 started.elapsed(),
             );
         });
-        match self.start_write(permit, work).await {
+        match self.run_uncancellable_with_timeout(permit, work).await {
             Some(Ok(answer)) => Ok(answer?),
             // Report a panic as an unknown outcome, because it may have happened after the commit.
             Some(Err(_)) => Err(Problem::outcome_unknown(
@@ -202,7 +202,7 @@ impl AppState {
 
     /// Runs `work` so that it finishes even if the caller is dropped. Resolves to `None` if the
     /// request times out, or to an error if `work` panics.
-    fn start_write<T: Send + 'static>(
+    fn run_uncancellable_with_timeout<T: Send + 'static>(
         &self,
         permit: WritePermit,
         work: impl Future<Output = T> + Send + 'static,

@@ -17,7 +17,7 @@ use serde_json::Value;
 use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
-use self::current_records::CurrentRecords;
+use self::current_records::CurrentRecordsCache;
 use self::nodes::NodeChecks;
 pub use self::requests::Requests;
 pub(super) use self::snapshot::Snapshot;
@@ -30,7 +30,7 @@ use crate::repository::Level;
 use crate::settings::RepositoryKind;
 
 /// How often the snapshot is updated.
-const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+const SNAPSHOT_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The number of updates over which rates are calculated.
 const RATE_WINDOW_SAMPLES: usize = 5;
@@ -66,7 +66,7 @@ pub(super) struct ControlRoom {
     pub(super) instance_commands: broadcast::Sender<InstanceCommand>,
     /// Collects the outcomes of requests.
     pub(super) requests: Arc<Requests>,
-    records: Arc<CurrentRecords>,
+    records: Arc<CurrentRecordsCache>,
     instance: Arc<Instance>,
 }
 
@@ -84,7 +84,7 @@ impl ControlRoom {
         let (sender, snapshots) = watch::channel(Arc::new(sampler.snapshot(Value::Null)));
         let (demo, mut demo_changes) = watch::channel(Value::Null);
         let watching = async move {
-            let mut ticks = tokio::time::interval(UPDATE_INTERVAL);
+            let mut ticks = tokio::time::interval(SNAPSHOT_UPDATE_INTERVAL);
             ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
             loop {
                 tokio::select! {
@@ -112,13 +112,16 @@ impl ControlRoom {
 
     /// Returns a copy of the snapshot with the current records filled in, ready to send to a
     /// client.
-    pub(super) async fn with_records(
+    pub(super) async fn snapshot_with_current_records(
         &self,
         snapshot: &Snapshot,
         inventory: &Inventory,
     ) -> Snapshot {
         Snapshot {
-            records: self.records.refresh(&snapshot.busiest, inventory).await,
+            records: self
+                .records
+                .current_or_last_known(&snapshot.busiest, inventory)
+                .await,
             ..snapshot.clone()
         }
     }
@@ -173,7 +176,7 @@ impl SnapshotSampler {
         self.history.push_back((Instant::now(), Figures::now()));
         self.history
             .drain(..self.history.len().saturating_sub(RATE_WINDOW_SAMPLES + 1));
-        let now = self.operations();
+        let now = self.request_rates_and_latencies();
         let charted = [
             now.per_second,
             now.refused_per_second,
@@ -188,7 +191,7 @@ impl SnapshotSampler {
     }
 
     fn snapshot(&self, demo: Value) -> Snapshot {
-        let (leases, held) = self.leases();
+        let (leases, held) = self.soonest_expiring_leases_and_count();
         gauge!("redlock_leases").set(f64::from(u32::try_from(held).unwrap_or(u32::MAX)));
         Snapshot {
             at: humantime::format_rfc3339_millis(std::time::SystemTime::now()).to_string(),
@@ -202,27 +205,27 @@ impl SnapshotSampler {
             quorum: self.instance.locks().redlock.votes().quorum(),
             leases,
             leases_held: held,
-            writers: self.writers(),
-            operations: self.operations(),
+            writers: self.forwarded_records(),
+            operations: self.request_rates_and_latencies(),
             history: self.charts.iter().copied().collect(),
             demo,
-            cache: self.cache(),
-            batches: self.batches(),
+            cache: self.cache_read_stats(),
+            batches: self.batching_stats(),
             records: Vec::new(),
-            busiest: self.requests.busiest(MAX_ROWS_SHOWN),
+            busiest: self.requests.busiest_and_halve_counts(MAX_ROWS_SHOWN),
         }
     }
 
     /// Returns the latest figures, those from `ticks` ticks earlier, and the seconds between them.
-    fn samples_apart(&self, ticks: usize) -> (&Figures, &Figures, f64) {
+    fn figures_now_and_ticks_ago(&self, ticks: usize) -> (&Figures, &Figures, f64) {
         let newest = self.history.len() - 1;
         let (now_at, now) = &self.history[newest];
         let (then_at, then) = &self.history[newest.saturating_sub(ticks)];
         (now, then, (*now_at - *then_at).as_secs_f64().max(1e-3))
     }
 
-    fn operations(&self) -> Operations {
-        let (now, then, seconds) = self.samples_apart(RATE_WINDOW_SAMPLES);
+    fn request_rates_and_latencies(&self) -> Operations {
+        let (now, then, seconds) = self.figures_now_and_ticks_ago(RATE_WINDOW_SAMPLES);
         let outcome = |outcome| {
             now.since(
                 then,
@@ -241,10 +244,10 @@ impl SnapshotSampler {
 
     /// The busiest records whose requests this instance forwards, each with the address of the
     /// writer.
-    fn writers(&self) -> Vec<Writer> {
+    fn forwarded_records(&self) -> Vec<Writer> {
         let forwarding = self.forwarding.as_ref();
-        let Some((forwarding, address)) =
-            forwarding.and_then(|forwarding| Some((forwarding, forwarding.other_writer()?)))
+        let Some((forwarding, address)) = forwarding
+            .and_then(|forwarding| Some((forwarding, forwarding.other_writer_address()?)))
         else {
             return Vec::new();
         };
@@ -259,7 +262,7 @@ impl SnapshotSampler {
     }
 
     /// Returns the leases that are closest to expiry, and the total number held.
-    fn leases(&self) -> (Vec<Lease>, usize) {
+    fn soonest_expiring_leases_and_count(&self) -> (Vec<Lease>, usize) {
         let mut held = self.instance.locks().redlock.leases(MAX_LEASES_COUNTED);
         held.sort_unstable_by_key(|lease| lease.remaining);
         let count = held.len();
@@ -271,9 +274,9 @@ impl SnapshotSampler {
         (shown.collect(), count)
     }
 
-    fn cache(&self) -> Option<Vec<Cache>> {
+    fn cache_read_stats(&self) -> Option<Vec<Cache>> {
         self.instance.cache()?;
-        let (now, then, seconds) = self.samples_apart(RATE_WINDOW_SAMPLES);
+        let (now, then, seconds) = self.figures_now_and_ticks_ago(RATE_WINDOW_SAMPLES);
         let name = |level: Level| format!("stock_cache_reads_total{{level=\"{}\"}}", level.name());
         let all: f64 = Level::ALL.iter().map(|level| now.get(&name(*level))).sum();
         let level = |level: Level| {
@@ -289,12 +292,12 @@ impl SnapshotSampler {
         Some(Level::ALL.map(level).into())
     }
 
-    fn batches(&self) -> Option<Batches> {
+    fn batching_stats(&self) -> Option<Batches> {
         const REDLOCK_LABEL: &str = "repository=\"redlock\"";
         if self.instance.kind() != RepositoryKind::Redlock {
             return None;
         }
-        let (now, then, seconds) = self.samples_apart(RATE_WINDOW_SAMPLES);
+        let (now, then, seconds) = self.figures_now_and_ticks_ago(RATE_WINDOW_SAMPLES);
         let grown = |part: &str| {
             now.since(
                 then,

@@ -34,7 +34,7 @@ async fn handle_hello(
         .receiver
         .sign_challenge(credential, &challenge)
         .await;
-    proof.ok_or_else(not_an_instance_problem)
+    proof.ok_or_else(unauthorized_caller_problem)
 }
 
 async fn handle_jobs(
@@ -44,10 +44,10 @@ async fn handle_jobs(
 ) -> Result<Vec<u8>, Problem> {
     let (forwarding, credential) = forwarding_and_credential(&app, &headers)?;
     if !forwarding.receiver.is_authorized(credential).await {
-        return Err(not_an_instance_problem());
+        return Err(unauthorized_caller_problem());
     }
     let message = read_body(&app, body, forwarding::MAX_MESSAGE_BYTES).await?;
-    let replies = forwarding.receiver.run(&message).await;
+    let replies = forwarding.receiver.run_forwarded_jobs(&message).await;
     replies.map_err(|_| Problem::new(Code::INVALID_JSON, "failed to decode the forwarded message"))
 }
 
@@ -64,7 +64,7 @@ fn forwarding_and_credential<'a>(
     app.forwarding
         .as_ref()
         .zip(credential)
-        .ok_or_else(not_an_instance_problem)
+        .ok_or_else(unauthorized_caller_problem)
 }
 
 async fn read_body(app: &App, body: Body, limit: usize) -> Result<Bytes, Problem> {
@@ -72,10 +72,10 @@ async fn read_body(app: &App, body: Body, limit: usize) -> Result<Bytes, Problem
     let late = Problem::new(Code::REQUEST_TIMEOUT, "the body did not arrive in time");
     read.await
         .map_err(|_| late)?
-        .map_err(|_| not_an_instance_problem())
+        .map_err(|_| unauthorized_caller_problem())
 }
 
-fn not_an_instance_problem() -> Problem {
+fn unauthorized_caller_problem() -> Problem {
     let detail = "this path is only for other instances on the same database";
     Problem::new(Code::UNAUTHORIZED, detail)
 }

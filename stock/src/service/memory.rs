@@ -23,7 +23,7 @@ const UNMETERED_LINES_PER_BODY: usize = 16;
 
 /// The shared memory pool for bodies, as a semaphore with one permit per byte.
 #[derive(Debug, Clone)]
-pub(super) struct BodyMemory(Arc<Semaphore>);
+pub(super) struct BodyMemoryPool(Arc<Semaphore>);
 
 /// The memory that one request has reserved from the pool. It is returned when the last clone is
 /// dropped.
@@ -32,11 +32,11 @@ pub(super) struct MemoryReservation(Arc<ReservedBytes>);
 
 #[derive(Debug)]
 struct ReservedBytes {
-    pool: BodyMemory,
+    pool: BodyMemoryPool,
     bytes: AtomicUsize,
 }
 
-impl BodyMemory {
+impl BodyMemoryPool {
     /// Sizes the pool so that the largest allowed body always fits, even though its buffer can grow
     /// to twice its length.
     pub(super) fn new(body_limit: usize) -> Self {
@@ -44,7 +44,7 @@ impl BodyMemory {
         Self(Arc::new(Semaphore::new(bytes.min(Semaphore::MAX_PERMITS))))
     }
 
-    pub(super) fn reservation(&self) -> MemoryReservation {
+    pub(super) fn empty_reservation(&self) -> MemoryReservation {
         MemoryReservation(Arc::new(ReservedBytes {
             pool: self.clone(),
             bytes: AtomicUsize::new(0),
@@ -90,27 +90,27 @@ mod tests {
 
     #[test]
     fn large_request_bodies_share_a_memory_limit_and_small_ones_always_fit() {
-        let memory = BodyMemory::new(1024);
-        let large = memory.reservation();
+        let memory = BodyMemoryPool::new(1024);
+        let large = memory.empty_reservation();
         large.grow_to(SHARED_BODY_BYTES / 2).unwrap();
         large
             .grow_to(UNMETERED_BYTES_PER_BODY + SHARED_BODY_BYTES)
             .unwrap();
         assert!(
             memory
-                .reservation()
+                .empty_reservation()
                 .grow_to(UNMETERED_BYTES_PER_BODY)
                 .is_ok()
         );
         assert!(
             memory
-                .reservation()
+                .empty_reservation()
                 .grow_to(UNMETERED_BYTES_PER_BODY + 1)
                 .is_err()
         );
         let parsed = |lines| {
             memory
-                .reservation()
+                .empty_reservation()
                 .grow_to_parsed(UNMETERED_BYTES_PER_BODY, lines)
         };
         assert!(parsed(UNMETERED_LINES_PER_BODY).is_ok());
@@ -118,7 +118,7 @@ mod tests {
         drop(large);
         assert!(
             memory
-                .reservation()
+                .empty_reservation()
                 .grow_to(UNMETERED_BYTES_PER_BODY + SHARED_BODY_BYTES)
                 .is_ok()
         );

@@ -27,7 +27,7 @@ use crate::repository::error::RepositoryError;
 pub(super) const MEDIA_TYPE: &str = "application/problem+json";
 
 /// The maximum length of one word in a `detail`. Any valid value fits, including its quotes.
-const MAX_WORD_CHARS: usize = 140;
+const MAX_DETAIL_WORD_CHARS: usize = 140;
 
 /// The maximum length of a whole `detail`.
 const MAX_DETAIL_CHARS: usize = 700;
@@ -326,7 +326,7 @@ impl From<RepositoryError> for Problem {
 }
 
 /// Converts error responses that come from libraries such as axum into problems.
-pub(super) fn errors_to_problems(response: Response) -> Response {
+pub(super) fn library_errors_to_problems(response: Response) -> Response {
     let status = response.status();
     let is_error = status.is_client_error() || status.is_server_error();
     if !is_error || response.extensions().get::<Code>().is_some() {
@@ -345,7 +345,7 @@ pub(super) fn errors_to_problems(response: Response) -> Response {
 fn shorten_detail(detail: &str) -> String {
     let words = detail.split(' ');
     let words: Vec<_> = words
-        .map(|word| elide_middle(word, MAX_WORD_CHARS))
+        .map(|word| elide_middle(word, MAX_DETAIL_WORD_CHARS))
         .collect();
     elide_middle(&words.join(" "), MAX_DETAIL_CHARS).into_owned()
 }

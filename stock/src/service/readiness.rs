@@ -24,7 +24,7 @@ use crate::store::grants::{GRANTS_FOR_BACKGROUND_TASKS, GRANTS_FOR_ORDERS};
 const CHECK_TIMEOUT: Duration = Duration::from_millis(800);
 
 /// How long a result is reused.
-const REPORT_TTL: Duration = Duration::from_millis(250);
+const REPORT_CACHE_TTL: Duration = Duration::from_millis(250);
 
 /// The key that is briefly locked to check that the lock nodes grant locks.
 const TRIAL_LOCK_KEY: &str = "lock:product_stock:readiness";
@@ -81,12 +81,12 @@ impl Readiness {
     pub(super) async fn check(&self) -> ReadinessReport {
         let mut last = self.last.lock().await;
         if let Some((at, report)) = &*last
-            && at.elapsed() < REPORT_TTL
+            && at.elapsed() < REPORT_CACHE_TTL
         {
             return report.clone();
         }
         let previous_fault_count = last.as_ref().map_or(0, |(_, report)| report.faults.len());
-        let report = check_parts(&self.instance).await;
+        let report = check_all_dependencies(&self.instance).await;
         if report.faults.len() > previous_fault_count {
             for Fault { cause, effect, .. } in &report.faults {
                 tracing::warn!(
@@ -102,7 +102,7 @@ impl Readiness {
 }
 
 /// Checks all dependencies concurrently.
-async fn check_parts(instance: &Instance) -> ReadinessReport {
+async fn check_all_dependencies(instance: &Instance) -> ReadinessReport {
     let mut is_schema_newer = false;
     let mut missing_grants = Vec::new();
     let schema = async {
@@ -117,11 +117,11 @@ async fn check_parts(instance: &Instance) -> ReadinessReport {
         is_schema_newer = schema?;
         Ok(())
     };
-    let database = check_part("database", instance.store().url(), schema);
+    let database = check_dependency("database", instance.store().url(), schema);
     let (database, writes, background, levels, locks) = tokio::join!(
         database,
-        check_writes(instance),
-        check_background_grants(instance),
+        check_database_writable(instance),
+        check_background_sql_grants(instance),
         check_resident_redis(instance),
         check_lock_nodes(instance)
     );
@@ -142,11 +142,11 @@ async fn check_parts(instance: &Instance) -> ReadinessReport {
 
 /// Returns a fault if the database rejects writes, is full, or cannot complete commits. Reads may
 /// still work in those cases.
-async fn check_writes(instance: &Instance) -> Option<Fault> {
+async fn check_database_writable(instance: &Instance) -> Option<Fault> {
     let store = instance.store();
-    match timeout(CHECK_TIMEOUT, store.try_to_write()).await {
+    match timeout(CHECK_TIMEOUT, store.check_accepts_writes()).await {
         Ok(Err(error)) => return Some(Fault::from_error("database", store.url(), &error.into())),
-        Ok(Ok(())) if store.is_full() => {
+        Ok(Ok(())) if store.is_disk_full() => {
             return Some(Fault {
                 summary: format!("database: {}", Code::StoreFull.name()),
                 cause: format!("{}: the latest write failed for lack of space", store.url()),
@@ -171,7 +171,7 @@ async fn check_writes(instance: &Instance) -> Option<Fault> {
 
 /// Checks the grants that background work needs but orders do not. Errors are ignored, because the
 /// schema check reports them.
-async fn check_background_grants(instance: &Instance) -> Option<Fault> {
+async fn check_background_sql_grants(instance: &Instance) -> Option<Fault> {
     let missing = timeout(
         CHECK_TIMEOUT,
         instance.store().missing_grants(GRANTS_FOR_BACKGROUND_TASKS),
@@ -185,10 +185,10 @@ async fn check_resident_redis(instance: &Instance) -> Option<Fault> {
     let mut is_full = false;
     let response = async {
         resident.ping().await?;
-        is_full = resident.is_full().await;
+        is_full = resident.is_redis_out_of_memory().await;
         Ok(())
     };
-    let ping_fault = check_part("levels", &"their Redis", response).await;
+    let ping_fault = check_dependency("levels", &"their Redis", response).await;
     // If Redis is out of memory, report only that writes fail, and not that this instance is
     // unusable. Reads still work. All instances share this Redis, so sending clients to another
     // instance would not help.
@@ -203,7 +203,7 @@ async fn check_resident_redis(instance: &Instance) -> Option<Fault> {
 }
 
 /// Waits for `response`, and returns a fault if it fails or times out.
-async fn check_part(
+async fn check_dependency(
     part: &str,
     address: &(dyn Display + Sync),
     response: impl Future<Output = Result<(), RepositoryError>>,

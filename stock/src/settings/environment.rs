@@ -6,7 +6,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 use redlock::node::mask_urls;
 
-use super::warm_list::has_unsupported_skus;
+use super::warm_list::has_skus_for_ids_only_flag;
 use super::{DEFAULT_DATABASE, ServiceSettings, Settings, Tokens};
 use crate::store::url::mask;
 
@@ -16,13 +16,14 @@ use crate::store::url::mask;
 /// warm` load such a list.
 #[must_use]
 pub fn without_unusable_variables(command: Command) -> Command {
-    let command = with_variable_names(command).mut_args(|arg| {
+    let command = with_env_vars_as_value_names(command).mut_args(|arg| {
         let value = arg
             .get_env()
             .and_then(|name| Some((name.to_owned(), std::env::var_os(name)?)));
         match value {
             Some((name, value))
-                if is_unusable_value(&name, &value) || has_unsupported_skus(&arg, &value) =>
+                if is_empty_or_container_link(&name, &value)
+                    || has_skus_for_ids_only_flag(&arg, &value) =>
             {
                 arg.env(None::<&'static str>)
             }
@@ -39,7 +40,7 @@ pub fn without_unusable_variables(command: Command) -> Command {
 }
 
 /// Uses each flag's environment variable as its value name, which clap shows in help and errors.
-fn with_variable_names(command: Command) -> Command {
+fn with_env_vars_as_value_names(command: Command) -> Command {
     command.mut_args(|arg| {
         match arg
             .get_env()
@@ -51,7 +52,7 @@ fn with_variable_names(command: Command) -> Command {
     })
 }
 
-fn is_unusable_value(name: &OsStr, value: &OsStr) -> bool {
+fn is_empty_or_container_link(name: &OsStr, value: &OsStr) -> bool {
     let is_link = || {
         ["tcp://", "udp://", "sctp://"]
             .iter()
@@ -75,7 +76,7 @@ pub struct Shown {
 
 /// Every setting in these matches.
 pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
-    let command = with_variable_names(ServiceSettings::augment_args(Command::new("")));
+    let command = with_env_vars_as_value_names(ServiceSettings::augment_args(Command::new("")));
     let settings = command
         .get_arguments()
         .filter(|arg| arg.get_id() != "no_migrate")
@@ -141,7 +142,7 @@ impl Settings {
 
     /// The settings from these variables. The environment is ignored.
     pub fn from_variables(variables: &[(&str, &str)]) -> Result<Self, clap::Error> {
-        let command = with_variable_names(Self::augment_args(Command::new("stock")))
+        let command = with_env_vars_as_value_names(Self::augment_args(Command::new("stock")))
             .mut_args(|arg| arg.env(None::<&'static str>));
         let flag = |variable: &str| {
             let has_variable = |arg: &&clap::Arg| {

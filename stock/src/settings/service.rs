@@ -77,7 +77,7 @@ impl ServiceSettings {
     }
 
     /// Checks that there is a token if other machines can connect, and that each is long enough.
-    pub(crate) fn check_exposure(&self) -> Result<(), SettingsError> {
+    pub(crate) fn check_token_requirements(&self) -> Result<(), SettingsError> {
         let listed = self.tokens.parse_list()?;
         if listed.is_empty() || self.base.api_token.is_some() {
             self.base.check_exposure()?;

@@ -116,7 +116,7 @@ pub(super) fn seconds_parser(
 }
 
 /// Parses an age of at least an hour.
-pub(super) fn parse_age(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_age_of_at_least_an_hour(text: &str) -> Result<Duration, String> {
     let age = humantime::parse_duration(text)
         .ok()
         .filter(|age| *age >= Duration::from_secs(3_600));

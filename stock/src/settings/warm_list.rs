@@ -76,7 +76,7 @@ pub(crate) fn accept_skus(arg: Arg) -> Arg {
 
 /// Whether `arg` is the `--cache-warm` that accepts only ids, but its variable's `value` contains a
 /// SKU.
-pub(super) fn has_unsupported_skus(arg: &Arg, value: &OsStr) -> bool {
+pub(super) fn has_skus_for_ids_only_flag(arg: &Arg, value: &OsStr) -> bool {
     let is_sku = |entry: &str| matches!(entry.parse(), Ok(WarmEntry::Sku(_)));
     arg.get_id() == CACHE_WARM_ARG_ID
         && arg.get_value_parser().type_id() == TypeId::of::<StockKey>()

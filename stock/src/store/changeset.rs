@@ -2,12 +2,12 @@
 //! writes their changes.
 
 use super::conflict::ConflictCause;
-use super::customers::{self, CustomerSearch};
+use super::customers::{self, CustomerRowSearch};
 use super::db::row::Row;
 use super::db::statement::{Statement, sorted_distinct};
 use super::holds::parse_hold_row;
 use super::holds::search::HoldSearch;
-use super::records::{self, LockWait};
+use super::records::{self, RowLockWait};
 use super::{StoreError, Transaction, facts, holds, log};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold_row::HoldRow;
@@ -22,7 +22,7 @@ use crate::domain::unit_of_work::Changeset;
 pub(crate) struct TransactionNeeds<'a> {
     /// The rows to lock, sorted.
     pub(crate) keys: &'a [StockKey],
-    pub(crate) wait: LockWait,
+    pub(crate) wait: RowLockWait,
     pub(crate) requests: &'a [&'a Request],
     /// Whether to read the forwarding fence, which forwarded requests need.
     pub(crate) fence: bool,
@@ -66,7 +66,7 @@ impl Transaction {
         } = needs;
         let ids = sorted_distinct(requests.iter().map(|request| request.request_id.clone()));
         let mut hold_search = HoldSearch::new(requests);
-        let mut customer_search = CustomerSearch::new(requests);
+        let mut customer_search = CustomerRowSearch::new(requests);
         let mut lock = Some(records::lock_statement(keys, wait));
         let mut locked_rows = Vec::new();
         loop {
@@ -87,12 +87,12 @@ impl Transaction {
             //   payment.
             let groups = [
                 Vec::from_iter(lock.take()),
-                Vec::from_iter(customer_search.select_revisions()),
+                Vec::from_iter(customer_search.select_cart_revisions()),
                 Vec::from_iter(hold_search.select_small_orders()),
                 customer_search.statements(),
                 other_holds,
                 vec![log::select_by_requests(&ids)],
-                Vec::from_iter(needs.fence.then(facts::select_fence)),
+                Vec::from_iter(needs.fence.then(facts::select_forwarding_fence)),
             ];
             let [
                 rows,
@@ -102,32 +102,32 @@ impl Transaction {
                 other_holds,
                 logged,
                 fence,
-            ] = match self.run_groups(groups).await {
-                Err(error) if wait != LockWait::Long && error.is_statement_timeout() => {
+            ] = match self.run_groups_in_one_round_trip(groups).await {
+                Err(error) if wait != RowLockWait::Long && error.is_statement_timeout() => {
                     return Ok(None);
                 }
                 found => found?,
             };
             locked_rows.extend(parse_rows(&rows, records::parse_stock_row)?);
             let mut holds = parse_rows(&holds, parse_hold_row)?;
-            let lacks_holds = hold_search.narrow(&holds);
+            let lacks_holds = hold_search.adjust_if_limit_exceeded(&holds);
             holds.extend(parse_rows(&other_holds, parse_hold_row)?);
             let mut customer_rows = parse_rows(&customers, customers::parse_customer_row)?;
             customer_rows.extend(parse_rows(&revisions, customers::parse_customer_row)?);
-            if !customer_search.widen(&holds, &customer_rows) && !lacks_holds {
+            if !customer_search.widen_if_incomplete(&holds, &customer_rows) && !lacks_holds {
                 return Ok(Some(LockedData {
                     rows: locked_rows,
                     holds,
                     customer_rows,
-                    logged: log::sorted_by_request(parse_rows(&logged, log::parse_entry)?),
-                    fence: facts::parse_fence(&fence)?,
+                    logged: log::sorted_by_request(parse_rows(&logged, log::parse_full_entry)?),
+                    fence: facts::parse_forwarding_fence(&fence)?,
                 }));
             }
         }
     }
 
     /// Runs groups of statements in one round trip. Returns the rows of each group.
-    async fn run_groups<const N: usize>(
+    async fn run_groups_in_one_round_trip<const N: usize>(
         &mut self,
         groups: [Vec<Statement<'_>>; N],
     ) -> Result<[Vec<Row>; N], StoreError> {
@@ -142,10 +142,10 @@ impl Transaction {
 
     /// Writes rows, log entries, holds, and the rows of customers.
     pub(crate) async fn save(&mut self, changeset: &Changeset) -> Result<(), StoreError> {
-        let mut statements = Vec::from_iter(customers::insert(&changeset.customer_rows));
+        let mut statements = Vec::from_iter(customers::insert_statement(&changeset.customer_rows));
         let has_customers = !statements.is_empty();
-        statements.extend(records::writes::update(&changeset.rows));
-        statements.extend(self.append_to_log(&changeset.entries));
+        statements.extend(records::writes::update_statement(&changeset.rows));
+        statements.extend(self.log_insert_statements(&changeset.entries));
         statements.extend(holds::writes::statements_for(&changeset.holds));
         match self.execute_all(statements).await {
             Err(error) if has_customers && error.is_unique_violation() => {

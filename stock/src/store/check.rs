@@ -14,7 +14,7 @@ use std::ops::RangeInclusive;
 use anyhow::ensure;
 
 use self::snapshot::{HOLDS_TABLE, LOG_TABLE, RECORDS_TABLE, ScannedTable, Snapshot};
-use self::tally::{RecordRow, Tally};
+use self::tally::{RecordRow, RecordTally};
 use super::{Store, StoreError};
 
 pub(crate) use self::snapshot::Variant;
@@ -81,7 +81,7 @@ async fn check_in_passes(
         check.report_differences(&window).await?;
         next = window.into_next();
     }
-    check.report_mixed_products().await?;
+    check.report_variants_with_several_products().await?;
     Ok(check.summary)
 }
 
@@ -94,7 +94,7 @@ struct Checker<R> {
 impl<R: FnMut(CheckEvent) -> anyhow::Result<()>> Checker<R> {
     async fn fill_window(&mut self, window: &mut TallyWindow) -> anyhow::Result<()> {
         self.scan_table(&RECORDS_TABLE, window).await?;
-        let expected = window.tallies().map(Tally::expected_entries);
+        let expected = window.tallies().map(RecordTally::estimated_entry_count);
         (self.report)(CheckEvent::Comparing {
             records: window.tallies().count() as u64,
             entries: expected.fold(0, u64::saturating_add),
@@ -110,10 +110,13 @@ impl<R: FnMut(CheckEvent) -> anyhow::Result<()>> Checker<R> {
     ) -> anyhow::Result<()> {
         let mut next = Some(0);
         while let Some(start) = next {
-            let page = self.snapshot.read_page(table, start, window.ids()).await?;
+            let page = self
+                .snapshot
+                .read_page(table, start, window.record_id_range())
+                .await?;
             let rows = page.items.len() as u64;
             for row in page.items {
-                window.add(row);
+                window.add_if_in_range(row);
             }
             let what = table.what;
             (self.report)(CheckEvent::Read { what, rows })?;
@@ -141,7 +144,7 @@ impl<R: FnMut(CheckEvent) -> anyhow::Result<()>> Checker<R> {
         Ok(())
     }
 
-    async fn report_mixed_products(&mut self) -> anyhow::Result<()> {
+    async fn report_variants_with_several_products(&mut self) -> anyhow::Result<()> {
         let mut next = Some(0);
         while let Some(start) = next {
             let page = self.snapshot.variants_with_several_products(start).await?;
@@ -168,7 +171,7 @@ struct TallyWindow {
     end: Option<u64>,
     /// The tallies are boxed, because a map that is filled in key order leaves half of its slots
     /// empty.
-    tallies: BTreeMap<u64, Box<Tally>>,
+    tallies: BTreeMap<u64, Box<RecordTally>>,
 }
 
 impl TallyWindow {
@@ -189,16 +192,16 @@ impl TallyWindow {
         })
     }
 
-    fn ids(&self) -> RangeInclusive<u64> {
+    fn record_id_range(&self) -> RangeInclusive<u64> {
         self.first..=self.end.map_or(u64::MAX, |end| end - 1)
     }
 
     /// Ignores a row whose record belongs to another pass.
-    fn add(&mut self, row: RecordRow) {
-        if !self.ids().contains(&row.stock_id) {
+    fn add_if_in_range(&mut self, row: RecordRow) {
+        if !self.record_id_range().contains(&row.stock_id) {
             return;
         }
-        let new = || Box::new(Tally::new(row.key));
+        let new = || Box::new(RecordTally::new(row.key));
         self.tallies
             .entry(row.stock_id)
             .or_insert_with(new)
@@ -208,7 +211,7 @@ impl TallyWindow {
         }
     }
 
-    fn tallies(&self) -> impl Iterator<Item = &Tally> {
+    fn tallies(&self) -> impl Iterator<Item = &RecordTally> {
         self.tallies.values().map(Box::as_ref)
     }
 }
@@ -231,7 +234,10 @@ mod tests {
             let units = Quantity::new(5).unwrap();
             store.create(key.variant_id, key, units).await.unwrap();
         }
-        store.execute(Statement::new(&DELETE, [])).await.unwrap();
+        store
+            .execute_in_transaction(Statement::new(&DELETE, []))
+            .await
+            .unwrap();
         for records_per_pass in 1..=8 {
             let mut passes = 0;
             let mut named = Vec::new();

@@ -77,15 +77,15 @@ pub(crate) async fn copy(
     let tables = tables::tables_to_copy().await?;
     let source = Source::open(file).await?;
     let target = Target::new(store);
-    if target.take_over().await? {
+    if target.take_over_copy_mark().await? {
         report(CopyProgress::Clearing);
         target.delete_unfinished_copy(&tables).await?;
     }
-    target.prepare(&tables).await?;
+    target.create_tables_and_copy_mark(&tables).await?;
     let copied = copy_and_verify(&tables, source, &target, report).await;
     let rows =
         copied.context("the copy did not finish, so no instance will start on the target")?;
-    target.finish().await?;
+    target.remove_copy_mark().await?;
     Ok(rows)
 }
 
@@ -106,10 +106,10 @@ async fn copy_and_verify(
     copy_feed_state(&mut source, target).await?;
     report(CopyProgress::Comparing { rows });
     for (table, written) in tables.iter().zip(digests) {
-        let compared = compare_table(table, written, target, report).await;
+        let compared = verify_copied_table(table, written, target, report).await;
         compared.with_context(|| table.name.clone())?;
     }
-    source.close().await?;
+    source.close_and_ensure_unchanged().await?;
     Ok(rows)
 }
 
@@ -119,7 +119,7 @@ async fn copy_table(
     target: &Target<'_>,
     report: &mut impl FnMut(CopyProgress<'_>),
 ) -> anyhow::Result<RowsDigest> {
-    let last_row_id = source.last_row_id(&table.name).await?;
+    let last_row_id = source.highest_assigned_row_id(&table.name).await?;
     let mut digest = RowsDigest::default();
     let mut batches = source::read_batches(&mut source.reader, table);
     while let Some(batch) = batches.try_next().await? {
@@ -140,7 +140,7 @@ async fn copy_table(
 }
 
 /// Reads a table back, and fails unless it has exactly the rows that the source had.
-async fn compare_table(
+async fn verify_copied_table(
     table: &CopiedTable,
     written: RowsDigest,
     target: &Target<'_>,
@@ -169,7 +169,7 @@ async fn compare_table(
 /// A cursor from the source stays valid if the copied log has every entry after it. All other
 /// cursors get 410.
 async fn copy_feed_state(source: &mut Source, target: &Target<'_>) -> anyhow::Result<()> {
-    let newest = source.last_row_id("product_stock_logs").await?;
+    let newest = source.highest_assigned_row_id("product_stock_logs").await?;
     let pruned = source
         .query_number(&last_missing_id_sql(newest))
         .await?
@@ -181,7 +181,7 @@ async fn copy_feed_state(source: &mut Source, target: &Target<'_>) -> anyhow::Re
         .bind(pruned.as_str())
         .bind(removed);
     target
-        .write(&[Statement::new(&DELETE_FEED_STATE, []), store])
+        .write_if_mark_is_ours(&[Statement::new(&DELETE_FEED_STATE, []), store])
         .await
 }
 

@@ -26,7 +26,7 @@ impl Store {
             product_id,
             stock,
         };
-        match self.insert(&[], &[row]).await {
+        match self.insert_new_records(&[], &[row]).await {
             Ok(mut records) => Ok(Creation::Created(
                 records.pop().ok_or(ConflictCause::RowMissing)?,
             )),
@@ -44,7 +44,7 @@ impl Store {
     /// Fails with [`StoreError::Conflict`] if a SKU, a variant or a record already exists.
     ///
     /// Both lists must be sorted, so that concurrent creators take their locks in the same order.
-    pub(crate) async fn insert(
+    pub(crate) async fn insert_new_records(
         &self,
         bindings: &[SkuBinding],
         rows: &[NewRecordRow],
@@ -53,7 +53,7 @@ impl Store {
             return Ok(Vec::new());
         }
         let mut transaction = self.begin().await?;
-        let records = match transaction.insert(bindings, rows).await {
+        let records = match transaction.insert_new_records(bindings, rows).await {
             Ok(records) => records,
             Err(error) => {
                 transaction.rollback().await;
@@ -65,7 +65,7 @@ impl Store {
         };
         match (transaction.commit().await, records.first()) {
             (Err(StoreError::Unknown(lost)), Some(first)) => {
-                match self.was_committed(first).await {
+                match self.was_creation_committed(first).await {
                     Ok(true) => Ok(records),
                     Ok(false) => Err(*lost),
                     Err(_) => Err(StoreError::Unknown(lost)),
@@ -77,7 +77,7 @@ impl Store {
 
     /// Whether the transaction that has inserted this record was committed. Waits until it has
     /// ended.
-    async fn was_committed(&self, record: &StockRecord) -> Result<bool, StoreError> {
+    async fn was_creation_committed(&self, record: &StockRecord) -> Result<bool, StoreError> {
         let mut transaction = self.begin().await?;
         let row = transaction.lock_rows(&[record.key]).await?.pop();
         if let Some(row) = row {
@@ -92,13 +92,13 @@ impl Store {
 }
 
 impl Transaction {
-    async fn insert(
+    async fn insert_new_records(
         &mut self,
         bindings: &[SkuBinding],
         rows: &[NewRecordRow],
     ) -> Result<Vec<StockRecord>, StoreError> {
-        let mut statements = Vec::from_iter(skus::insert(bindings));
-        statements.extend(writes::insert(rows));
+        let mut statements = Vec::from_iter(skus::insert_statement(bindings));
+        statements.extend(writes::insert_statement(rows));
         self.execute_all(statements).await?;
         let skus: Vec<_> = bindings.iter().map(|binding| &binding.sku).collect();
         self.reject_former_skus(&skus).await?;
@@ -112,7 +112,7 @@ impl Transaction {
         }
         let records: Vec<_> = inserted.into_iter().map(|row| row.record).collect();
         let entries: Vec<_> = records.iter().map(creation_entry).map(Into::into).collect();
-        let statements = self.append_to_log(&entries);
+        let statements = self.log_insert_statements(&entries);
         self.execute_all(statements).await?;
         Ok(records)
     }

@@ -1,5 +1,5 @@
 //! The table `stock_customer_orders`: the customer of an order, the checks of its limits, and the
-//! [revisions](CustomerRow::revision) of its cart.
+//! [revisions](CustomerRow::for_cart_revision) of its cart.
 //!
 //! Each limit check inserts a row with the customer's next sequence number, its `turn`. The
 //! database rejects the row if another transaction has already taken that turn, so checks are
@@ -40,8 +40,8 @@ macro_rules! lock_rows_by {
     };
 }
 
-const LOCK_ROWS_OF_ORDERS: Sql = lock_rows_by!("order_id", "PRIMARY");
-const LOCK_ROWS_OF_CUSTOMERS: Sql = lock_rows_by!("customer", "stock_customer_orders_turn");
+const SELECT_ORDER_ROWS_FOR_SHARE: Sql = lock_rows_by!("order_id", "PRIMARY");
+const SELECT_CUSTOMER_ROWS_FOR_SHARE: Sql = lock_rows_by!("customer", "stock_customer_orders_turn");
 
 const INSERT_CUSTOMER_ROWS: Sql = Sql {
     mysql: "INSERT INTO stock_customer_orders (order_id, position, customer, turn, product_id, most) VALUES ?",
@@ -60,7 +60,7 @@ const DELETE_ROWS_OF_ORDERS: Sql = Sql {
 
 /// Works out which customer rows a set of requests needs. It selects nothing unless the requests
 /// involve customers.
-pub(super) struct CustomerSearch<'a> {
+pub(super) struct CustomerRowSearch<'a> {
     requests: &'a [&'a Request],
     /// The orders that may lock units, and have a customer or get one.
     orders: BTreeSet<&'a OrderId>,
@@ -68,7 +68,7 @@ pub(super) struct CustomerSearch<'a> {
     pub(super) limited: BTreeSet<Customer>,
 }
 
-impl<'a> CustomerSearch<'a> {
+impl<'a> CustomerRowSearch<'a> {
     pub(super) fn new(requests: &'a [&'a Request]) -> Self {
         let mut orders = BTreeSet::new();
         let mut limited = BTreeSet::new();
@@ -88,7 +88,7 @@ impl<'a> CustomerSearch<'a> {
     }
 
     /// The statement for the revisions of the carts that the requests replace, if there are any.
-    pub(super) fn select_revisions(&self) -> Option<Statement<'static>> {
+    pub(super) fn select_cart_revisions(&self) -> Option<Statement<'static>> {
         let orders = self
             .requests
             .iter()
@@ -96,14 +96,16 @@ impl<'a> CustomerSearch<'a> {
         let replaced = orders.filter(|order| matches!(order.kind, OrderKind::Replace { .. }));
         let names = BTreeSet::from_iter(replaced.map(|order| order.order_id.cart_revisions_id()));
         let rows = names.iter().map(|name| [Hex(name.as_str())]);
-        (!names.is_empty()).then(|| Statement::new(&LOCK_ROWS_OF_ORDERS, []).bind_rows(rows))
+        (!names.is_empty())
+            .then(|| Statement::new(&SELECT_ORDER_ROWS_FOR_SHARE, []).bind_rows_as_json(rows))
     }
 
     pub(super) fn statements(&self) -> Vec<Statement<'static>> {
         let mut statements = Vec::new();
         if !self.orders.is_empty() {
             let orders = self.orders.iter().map(|order_id| [Hex(order_id.as_str())]);
-            statements.push(Statement::new(&LOCK_ROWS_OF_ORDERS, []).bind_rows(orders));
+            statements
+                .push(Statement::new(&SELECT_ORDER_ROWS_FOR_SHARE, []).bind_rows_as_json(orders));
         }
         if !self.limited.is_empty() {
             statements.push(select_by_customers(&self.limited));
@@ -114,7 +116,7 @@ impl<'a> CustomerSearch<'a> {
     /// Extends the search based on the rows found so far. Returns true if the search must be
     /// repeated, because the rows reveal customers or limits that the requests did not name, or
     /// because an order was pruned in the meantime.
-    pub(super) fn widen(&mut self, holds: &[HoldRow], rows: &[CustomerRow]) -> bool {
+    pub(super) fn widen_if_incomplete(&mut self, holds: &[HoldRow], rows: &[CustomerRow]) -> bool {
         if self.has_pruned_order(holds, rows) {
             return true;
         }
@@ -125,7 +127,7 @@ impl<'a> CustomerSearch<'a> {
             let has_expiry = changes.any(|change| change.expired_at.is_some());
             let order_of = |row: &'_ HoldRow| row.hold.order_id.clone();
             let bound: BTreeSet<_> = with_customer().map(order_of).collect();
-            let lost = with_customer().filter(|row| has_expiry || row.has_losses());
+            let lost = with_customer().filter(|row| has_expiry || row.has_lost_or_replaced_units());
             let lost: BTreeSet<_> = lost.map(order_of).collect();
             for order in self
                 .requests
@@ -160,11 +162,11 @@ impl<'a> CustomerSearch<'a> {
 /// A statement that finds all rows of these customers.
 pub(super) fn select_by_customers(customers: &BTreeSet<Customer>) -> Statement<'static> {
     let customers = customers.iter().map(|customer| [Hex(customer.as_str())]);
-    Statement::new(&LOCK_ROWS_OF_CUSTOMERS, []).bind_rows(customers)
+    Statement::new(&SELECT_CUSTOMER_ROWS_FOR_SHARE, []).bind_rows_as_json(customers)
 }
 
 /// A statement that adds these rows, if there are any. Sorted rows make deadlocks rare.
-pub(super) fn insert(rows: &[CustomerRow]) -> Option<Statement<'_>> {
+pub(super) fn insert_statement(rows: &[CustomerRow]) -> Option<Statement<'_>> {
     let mut rows = Vec::from_iter(rows);
     rows.sort_by_key(|row| (&row.customer, &row.order_id));
     let values = rows.iter().map(|row| row_values(row)).collect();
@@ -172,12 +174,14 @@ pub(super) fn insert(rows: &[CustomerRow]) -> Option<Statement<'_>> {
 }
 
 /// A statement that removes the rows of these orders.
-pub(super) fn delete<'a>(orders: impl Iterator<Item = &'a OrderId>) -> Statement<'static> {
+pub(super) fn delete_statement<'a>(
+    orders: impl Iterator<Item = &'a OrderId>,
+) -> Statement<'static> {
     let names = Vec::from_iter(
         orders.flat_map(|order_id| [order_id.clone(), order_id.cart_revisions_id()]),
     );
     Statement::new(&DELETE_ROWS_OF_ORDERS, [])
-        .bind_rows(names.iter().map(|name| [Hex(name.as_str())]))
+        .bind_rows_as_json(names.iter().map(|name| [Hex(name.as_str())]))
 }
 
 fn row_values(row: &CustomerRow) -> Vec<Value<'_>> {

@@ -15,7 +15,7 @@ pub mod url;
 use std::io;
 use std::time::Duration;
 
-use crate::timing::DATABASE_TIMEOUT;
+use crate::timing::DATABASE_RESPONSE_TIMEOUT;
 
 /// How long to wait for a ping before replacing the connection.
 const PING_TIMEOUT: Duration = Duration::from_secs(2);

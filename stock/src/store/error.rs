@@ -127,7 +127,7 @@ impl StoreError {
     }
 
     /// Whether the database user lacks a privilege on a table or a column.
-    pub(crate) fn is_denied(&self) -> bool {
+    pub(crate) fn is_missing_privilege(&self) -> bool {
         let Self::Other(error) = self else {
             return false;
         };

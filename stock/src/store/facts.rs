@@ -24,7 +24,7 @@ const UPSERT_FACT: Sql = Sql {
     sqlite: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON CONFLICT DO UPDATE SET number = ?",
 };
 
-const SHARED_CACHE_FACT: &str = "shared_cache";
+const SHARED_CACHE_LAST_USED_FACT: &str = "shared_cache";
 
 const SHOP_NUMBER_FACT: &str = "shop";
 
@@ -52,18 +52,23 @@ const RAISE_FACT: Sql = Sql {
 
 impl Store {
     /// Records that this instance uses a shared cache, along with the current time.
-    pub(crate) async fn note_shared_cache(&self) -> Result<(), StoreError> {
-        let note = upsert_fact(SHARED_CACHE_FACT, since_epoch(self.now().await?).as_secs());
-        self.execute(note).await.map(drop)
+    pub(crate) async fn note_shared_cache_in_use(&self) -> Result<(), StoreError> {
+        let note = upsert_fact(
+            SHARED_CACHE_LAST_USED_FACT,
+            since_epoch(self.database_time().await?).as_secs(),
+        );
+        self.execute_in_transaction(note).await.map(drop)
     }
 
     /// Whether any instance has recorded that it uses a shared cache in the last `within`.
-    pub(crate) async fn has_shared_cache(&self, within: Duration) -> Result<bool, StoreError> {
-        let noted = self.find(select_fact(SHARED_CACHE_FACT), |row| row.unsigned("number"));
+    pub(crate) async fn was_shared_cache_used(&self, within: Duration) -> Result<bool, StoreError> {
+        let noted = self.query_rows(select_fact(SHARED_CACHE_LAST_USED_FACT), |row| {
+            row.unsigned("number")
+        });
         let Some(noted) = noted.await?.pop() else {
             return Ok(false);
         };
-        let earliest = since_epoch(self.now().await?).saturating_sub(within);
+        let earliest = since_epoch(self.database_time().await?).saturating_sub(within);
         Ok(noted >= earliest.as_secs())
     }
 
@@ -80,22 +85,22 @@ impl Store {
 
     /// Returns a random number that distinguishes this database from those of other shops. The
     /// first call generates it.
-    pub(crate) async fn shop_number(&self) -> Result<u64, StoreError> {
+    pub(crate) async fn get_or_create_shop_number(&self) -> Result<u64, StoreError> {
         if let Some(number) = self
-            .find(select_fact(SHOP_NUMBER_FACT), parse_number)
+            .query_rows(select_fact(SHOP_NUMBER_FACT), parse_number)
             .await?
             .pop()
         {
             return Ok(number);
         }
         let drawn = rand::random_range(1..=MAX_INTEGER);
-        self.execute(Statement::new(
+        self.execute_in_transaction(Statement::new(
             &INSERT_FACT_IF_MISSING,
             [SHOP_NUMBER_FACT.into(), drawn.into()],
         ))
         .await?;
         let stored = self
-            .find(select_fact(SHOP_NUMBER_FACT), parse_number)
+            .query_rows(select_fact(SHOP_NUMBER_FACT), parse_number)
             .await?
             .pop();
         Ok(stored.unwrap_or(drawn))
@@ -107,13 +112,13 @@ impl Store {
             &DELETE_FACT_WITH_VALUE,
             [SHOP_NUMBER_FACT.into(), number.into()],
         );
-        self.execute(delete).await.map(drop)
+        self.execute_in_transaction(delete).await.map(drop)
     }
 
     /// Raises the forwarding fence above a value. Afterwards a request that carries this value has
     /// either committed, or never will. Only one statement is in flight, so reads keep their
     /// connections while the tables are locked.
-    pub(crate) async fn raise_fence_above(&self, value: u64) -> Result<(), StoreError> {
+    pub(crate) async fn raise_forwarding_fence_above(&self, value: u64) -> Result<(), StoreError> {
         let raise = |values: Vec<u64>| async move {
             let least = values.into_iter().max().unwrap_or_default() + 1;
             let raise = Statement::new(
@@ -121,7 +126,7 @@ impl Store {
                 [FORWARDING_FENCE_FACT.into(), least.into(), least.into()],
             );
             if matches!(self.url, DatabaseUrl::Sqlite(_)) {
-                return self.execute(raise).await.map(drop);
+                return self.execute_in_transaction(raise).await.map(drop);
             }
             // Send the statement together with its COMMIT, so that an instance that freezes cannot
             // keep the row locked.
@@ -148,7 +153,7 @@ impl Transaction {
     pub(crate) async fn commit_if_fence_is(self, value: u64) -> Result<(), StoreError> {
         let check = [&DELETE_FACT_WITH_VALUE, &INSERT_FACT]
             .map(|sql| Statement::new(sql, [FORWARDING_FENCE_FACT.into(), value.into()]));
-        self.commit_after(&check).await
+        self.commit_after_checks(&check).await
     }
 }
 
@@ -167,12 +172,12 @@ pub(super) fn since_epoch(time: SystemTime) -> Duration {
 }
 
 /// A statement that reads the forwarding fence, without a lock.
-pub(super) fn select_fence() -> Statement<'static> {
+pub(super) fn select_forwarding_fence() -> Statement<'static> {
     select_fact(FORWARDING_FENCE_FACT)
 }
 
-/// The value in the rows that [`select_fence`] has found.
-pub(super) fn parse_fence(rows: &[Row]) -> Result<u64, StoreError> {
+/// The value in the rows that [`select_forwarding_fence`] has found.
+pub(super) fn parse_forwarding_fence(rows: &[Row]) -> Result<u64, StoreError> {
     rows.first().map_or(Ok(0), parse_number)
 }
 

@@ -15,7 +15,7 @@ use super::db::pool::Pool;
 use super::db::row::Row;
 use super::db::session::Session;
 use super::db::statement::{Sql, Statement};
-use super::log::lists::{parse_noted_entry, select_in_range};
+use super::log::lists::{parse_noted_entry, select_in_id_range};
 use super::{Store, StoreError};
 use crate::domain::log::NotedEntry;
 
@@ -26,7 +26,7 @@ const MAX_ENTRIES_PER_RESPONSE: usize = 1_000;
 
 /// The maximum number of gaps in the head, so that a cursor fits into a URL. Beyond that, newer
 /// entries wait until older gaps are closed.
-const MAX_GAPS: usize = 200;
+const MAX_GAPS_IN_HEAD: usize = 200;
 
 /// SQLite needs no stored head: it remembers the newest number even when the log is empty, its
 /// numbers have no gaps, and its commits are on disk before they are visible.
@@ -63,20 +63,24 @@ pub(crate) struct FeedPage {
 }
 
 impl Store {
-    /// Whether the log's numbers can have gaps. If so, [`feed_head`](Self::feed_head) has to read
+    /// Whether the log's numbers can have gaps. If so,
+    /// [`read_and_advance_feed_head`](Self::read_and_advance_feed_head) has to read
     /// every number added since any instance last called it.
-    pub(crate) fn has_log_gaps(&self) -> bool {
+    pub(crate) fn log_can_have_gaps(&self) -> bool {
         matches!(self.reads, Pool::MySql(..))
     }
 
     /// Returns the current head. Pass a previous result (or the default) as `earlier`, which saves
     /// a commit if nothing has changed since.
-    pub(crate) async fn feed_head(&self, earlier: &FeedHead) -> Result<FeedHead, StoreError> {
+    pub(crate) async fn read_and_advance_feed_head(
+        &self,
+        earlier: &FeedHead,
+    ) -> Result<FeedHead, StoreError> {
         // Use one connection for all steps, so that the call fails if the server restarts between a
         // read and the commit.
-        let mut session = self.reads.session().await?;
-        let mut head = self.checked_head(&mut session).await?;
-        if self.has_log_gaps() {
+        let mut session = self.reads.acquire_session().await?;
+        let mut head = self.stored_head_after_loss_check(&mut session).await?;
+        if self.log_can_have_gaps() {
             head = head::advance(&mut session, head, earlier).await?;
         }
         session.return_to_pool();
@@ -85,7 +89,7 @@ impl Store {
 
     /// Returns the head as the database has it, without moving it.
     async fn stored_head(&self, session: &mut Session) -> Result<FeedHead, StoreError> {
-        if self.has_log_gaps() {
+        if self.log_can_have_gaps() {
             head::read(session).await
         } else {
             read_sqlite_head(session).await
@@ -94,7 +98,7 @@ impl Store {
 
     /// Returns the first entries that are in the head and not in the cursor. `None` if such an
     /// entry may have been pruned.
-    pub(crate) async fn changes(
+    pub(crate) async fn changes_after(
         &self,
         after: &ChangeCursor,
         head: &FeedHead,
@@ -109,14 +113,14 @@ impl Store {
         if changes.next == *after {
             return Ok(Some(changes));
         }
-        let mut session = self.reads.session().await?;
+        let mut session = self.reads.acquire_session().await?;
         changes.entries = read_page(&mut session, &head.decided.without(after)).await?;
         if let Some(last) = changes.entries.get(MAX_ENTRIES_PER_RESPONSE - 1) {
             changes.next = after.union(&head.decided.up_to(last.id));
         }
         // Check for pruned entries after reading the page, because entries may have been pruned
         // since the head was read.
-        let pruned = if self.has_log_gaps() {
+        let pruned = if self.log_can_have_gaps() {
             pruned::read_pruned_numbers(&mut session, &head.decided).await?
         } else {
             read_sqlite_head(&mut session).await?.pruned
@@ -134,7 +138,7 @@ async fn read_page(
     let mut entries = Vec::new();
     for range in numbers.ranges() {
         for row in session
-            .fetch_all(select_in_range(
+            .fetch_all(select_in_id_range(
                 range,
                 MAX_ENTRIES_PER_RESPONSE - entries.len(),
             ))
@@ -155,10 +159,10 @@ async fn read_sqlite_head(session: &mut Session) -> Result<FeedHead, StoreError>
         .await?;
     let newest = ends.unsigned("newest")?;
     let oldest = ends.optional_unsigned("oldest")?.unwrap_or(newest + 1);
-    let skipped = ChangeCursor::from_numbers(ends.optional_unsigned("skipped")?.as_slice());
+    let skipped = ChangeCursor::from_sorted_numbers(ends.optional_unsigned("skipped")?.as_slice());
     Ok(FeedHead {
-        decided: ChangeCursor::all(newest),
-        pruned: ChangeCursor::all(oldest.saturating_sub(1)).union(&skipped),
+        decided: ChangeCursor::all_up_to(newest),
+        pruned: ChangeCursor::all_up_to(oldest.saturating_sub(1)).union(&skipped),
         newest,
     })
 }

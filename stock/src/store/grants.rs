@@ -70,7 +70,7 @@ const fn grant_on(
 impl Grant {
     /// Builds SQL that requires these privileges on the table, but only prepares statements without
     /// running them.
-    fn probe_sql(&self, privileges: &[Privilege]) -> String {
+    fn privilege_probe_sql(&self, privileges: &[Privilege]) -> String {
         let Self { table, column, .. } = self;
         let statements = privileges.iter().map(|privilege| match privilege {
             Select => format!("SELECT {column} FROM {table}"),
@@ -94,7 +94,7 @@ impl Store {
         }
         let all: String = grants
             .iter()
-            .map(|grant| grant.probe_sql(grant.privileges))
+            .map(|grant| grant.privilege_probe_sql(grant.privileges))
             .collect();
         if !self.is_denied(&all).await? {
             return Ok(missing);
@@ -102,7 +102,10 @@ impl Store {
         for grant in grants {
             let mut privileges = Vec::new();
             for &privilege in grant.privileges {
-                if self.is_denied(&grant.probe_sql(&[privilege])).await? {
+                if self
+                    .is_denied(&grant.privilege_probe_sql(&[privilege]))
+                    .await?
+                {
                     privileges.push(format!("{privilege:?}").to_uppercase());
                 }
             }
@@ -114,7 +117,7 @@ impl Store {
     }
 
     async fn is_denied(&self, probe: &str) -> Result<bool, StoreError> {
-        let mut session = self.reads.session().await?;
+        let mut session = self.reads.acquire_session().await?;
         let is_denied = match session
             .fetch_raw(format!("{probe}DEALLOCATE PREPARE trial"))
             .await

@@ -9,10 +9,10 @@ use super::db::url::host_label;
 use super::{DatabaseUrl, Store, StoreError};
 
 /// The usual pause between two checks.
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A slow transaction shortens the pause to this.
-const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL_AFTER_SLOW_TRANSACTION: Duration = Duration::from_millis(500);
 
 /// A trial commit that takes longer counts as hanging.
 const TRIAL_COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -20,7 +20,7 @@ const TRIAL_COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
 impl Store {
     /// Keeps the gauges and [`commits_hang`](Self::commits_hang) up to date, until the future is
     /// dropped.
-    pub(crate) async fn report_health(&self) {
+    pub(crate) async fn monitor_health(&self) {
         let single_host = match &self.url {
             // Report no host here if the URL lists several, because their monitors set the gauges
             // of hosts.
@@ -35,7 +35,7 @@ impl Store {
                 gauge!("stock_database_up", "host" => host).set(f64::from(is_up));
                 gauge!("stock_database_primaries").set(f64::from(checked.is_ok()));
             }
-            let is_writable = checked.is_ok() && !self.commits_hang() && !self.is_full();
+            let is_writable = checked.is_ok() && !self.commits_hang() && !self.is_disk_full();
             gauge!("stock_database_writable").set(f64::from(is_writable));
             self.wait_for_next_check().await;
         }
@@ -43,17 +43,17 @@ impl Store {
 
     /// Whether the server accepts statements but never finishes a commit.
     pub(crate) fn commits_hang(&self) -> bool {
-        self.transactions.commits().are_hanging()
+        self.transactions.commit_tracker().are_hanging()
     }
 
     /// Whether the latest write ran out of space.
-    pub(crate) fn is_full(&self) -> bool {
-        self.transactions.commits().is_full()
+    pub(crate) fn is_disk_full(&self) -> bool {
+        self.transactions.commit_tracker().is_disk_full()
     }
 
     /// Notes that the writer has committed a forwarded change, so the database has space.
     pub(crate) fn note_forwarded_commit(&self) {
-        self.transactions.commits().note_forwarded_commit();
+        self.transactions.commit_tracker().note_forwarded_commit();
     }
 
     /// Fails if the server rejects writes. Makes a trial commit if no recent commit shows that
@@ -63,12 +63,12 @@ impl Store {
             // While SQLite is healthy, only read, because a trial write would queue behind the real
             // writes.
             self.agreed_lock_nodes().await?;
-            if !self.is_full() && !self.commits_hang() {
+            if !self.is_disk_full() && !self.commits_hang() {
                 return Ok(());
             }
         }
-        self.try_to_write().await?;
-        if self.transactions.commits().needs_trial() {
+        self.check_accepts_writes().await?;
+        if self.transactions.commit_tracker().needs_trial_commit() {
             self.run_trial_commit().await;
         }
         Ok(())
@@ -78,18 +78,23 @@ impl Store {
     /// earlier trial. Most other errors are ignored, because orders need no privileges on the table
     /// that the trial writes to.
     async fn run_trial_commit(&self) {
-        let commits = self.transactions.commits();
+        let commits = self.transactions.commit_tracker();
         match timeout(TRIAL_COMMIT_TIMEOUT, self.trial_commit()).await {
             Err(_) => commits.note_hanging_trial(),
             Ok(Err(error)) if error.is_lock_timeout() => commits.note_hanging_trial(),
-            Ok(Err(StoreError::Full(_))) => commits.note_full(),
+            Ok(Err(StoreError::Full(_))) => commits.note_disk_full(),
             Ok(_) => commits.note_finished_trial(),
         }
     }
 
     async fn wait_for_next_check(&self) {
-        let slow = timeout(CHECK_INTERVAL, self.transactions.commits().until_slow());
-        let _ = tokio::join!(slow, sleep(MIN_CHECK_INTERVAL));
+        let slow = timeout(
+            HEALTH_CHECK_INTERVAL,
+            self.transactions
+                .commit_tracker()
+                .wait_for_slow_transaction(),
+        );
+        let _ = tokio::join!(slow, sleep(CHECK_INTERVAL_AFTER_SLOW_TRANSACTION));
     }
 }
 

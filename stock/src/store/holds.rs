@@ -41,7 +41,7 @@ mod pruning;
 pub(super) mod search;
 pub(super) mod writes;
 
-use super::db::row::{Row, damaged_column};
+use super::db::row::{Row, damaged_column_error};
 use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::{Page, PageSize, Store, StoreError, Transaction};
 use crate::domain::hold::{Expiry, Held, Hold, HoldState};
@@ -71,7 +71,7 @@ const SUM_HOLDS_OF_RECORD: Sql = Sql::portable(
 );
 
 /// Selects an order's holds in key order, starting after the record with a given id.
-const SELECT_ORDER_LINES: Sql = select_hold_rows!(
+const SELECT_ORDER_HOLDS_IN_KEY_ORDER: Sql = select_hold_rows!(
     "stock_holds AS h FORCE INDEX (stock_holds_order)",
     "stock_holds AS h",
     "LEFT JOIN product_stocks AS previous ON previous.id = ?
@@ -109,7 +109,7 @@ impl Store {
     ) -> Result<Vec<Hold>, StoreError> {
         let read = |wanted: Vec<_>| async move {
             let found = self
-                .find(select_by_record_and_order(&wanted), parse_hold)
+                .query_rows(select_by_record_and_order(&wanted), parse_hold)
                 .await?
                 .into_iter();
             let keyed = |hold: Hold| ((hold.stock_id, hold.order_id.clone()), hold);
@@ -122,17 +122,17 @@ impl Store {
     }
 
     /// A page of an order's holds, sorted by key. The cursor is the id of the last record.
-    pub(crate) async fn order_lines(
+    pub(crate) async fn order_holds_in_key_order(
         &self,
         order_id: &OrderId,
         after: Option<u64>,
         size: PageSize,
     ) -> Result<Page<HoldRow>, StoreError> {
         let statement = Statement::new(
-            &SELECT_ORDER_LINES,
+            &SELECT_ORDER_HOLDS_IN_KEY_ORDER,
             [after.into(), order_id.as_str().into()],
         );
-        self.find_page(statement, size, parse_hold_row, |row| row.hold.stock_id)
+        self.query_page(statement, size, parse_hold_row, |row| row.hold.stock_id)
             .await
     }
 }
@@ -140,21 +140,21 @@ impl Store {
 impl Transaction {
     /// Returns the holds for these pairs of record id and order, including closed holds.
     pub async fn find_holds(&mut self, places: &[(u64, OrderId)]) -> Result<Vec<Hold>, StoreError> {
-        self.find(select_by_record_and_order(places), parse_hold)
+        self.query_rows(select_by_record_and_order(places), parse_hold)
             .await
     }
 
     /// The sums of a record's holds.
     pub async fn holds_sum(&mut self, stock_id: u64) -> Result<Held, StoreError> {
         let statement = Statement::new(&SUM_HOLDS_OF_RECORD, [stock_id.into()]);
-        parse_held(&self.session.fetch_one(statement).await?)
+        parse_held_units(&self.session.fetch_one(statement).await?)
     }
 }
 
 fn select_by_record_and_order(wanted: &[(u64, OrderId)]) -> Statement<'static> {
     let rows = wanted.iter();
     Statement::new(&SELECT_HOLDS_BY_RECORD_AND_ORDER, [])
-        .bind_rows(rows.map(|(stock_id, order)| (Hex(order.as_str()), *stock_id)))
+        .bind_rows_as_json(rows.map(|(stock_id, order)| (Hex(order.as_str()), *stock_id)))
 }
 
 fn parse_hold(row: &Row) -> Result<Hold, StoreError> {
@@ -167,15 +167,17 @@ fn parse_hold(row: &Row) -> Result<Hold, StoreError> {
         order_id: OrderId::new_unchecked(row.string("order_id")?),
         stock_id: row.unsigned("stock_id")?,
         key: row.key()?,
-        held: parse_held(row)?,
-        state: state.ok_or_else(|| damaged_column("state", &name))?,
-        expiry: row.time("expires_at")?.map_or(Expiry::Never, Expiry::At),
+        held: parse_held_units(row)?,
+        state: state.ok_or_else(|| damaged_column_error("state", &name))?,
+        expiry: row
+            .time_from_unix_micros("expires_at")?
+            .map_or(Expiry::Never, Expiry::At),
         lapsed: row.unsigned("lapsed")? != 0,
     })
 }
 
 /// The units of one hold, or of several together.
-fn parse_held(row: &Row) -> Result<Held, StoreError> {
+fn parse_held_units(row: &Row) -> Result<Held, StoreError> {
     Ok(Held {
         locked: row.unsigned("locked")?,
         reserved: row.unsigned("reserved")?,
@@ -187,7 +189,7 @@ pub(super) fn select_by_customers<'a>(
     customers: impl Iterator<Item = &'a Customer>,
 ) -> Statement<'static> {
     Statement::new(&SELECT_HOLDS_OF_CUSTOMERS, [])
-        .bind_rows(customers.map(|customer| [Hex(customer.as_str())]))
+        .bind_rows_as_json(customers.map(|customer| [Hex(customer.as_str())]))
 }
 
 /// Parses a hold with its totals, its product and its customer.

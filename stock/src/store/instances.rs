@@ -30,12 +30,12 @@ pub(crate) struct Endpoint {
 
 impl Store {
     /// The endpoint of the instance with this public key, if it is registered.
-    pub(crate) async fn find_instance(
+    pub(crate) async fn find_instance_endpoint(
         &self,
         public_key: &str,
     ) -> Result<Option<Endpoint>, StoreError> {
         let statement = Statement::new(&SELECT_INSTANCE, [public_key.into()]);
-        Ok(self.find(statement, parse_endpoint).await?.pop())
+        Ok(self.query_rows(statement, parse_endpoint).await?.pop())
     }
 
     /// Adds or renews the row of an instance, and deletes those that were not renewed for ten
@@ -48,8 +48,8 @@ impl Store {
         let renew = Statement::new(&UPSERT_INSTANCE, [public_key.into()])
             .bind(endpoint.address.as_str())
             .bind(endpoint.certificate.as_deref());
-        self.execute(renew).await?;
-        self.execute(Statement::new(&DELETE_STALE_INSTANCES, []))
+        self.execute_in_transaction(renew).await?;
+        self.execute_in_transaction(Statement::new(&DELETE_STALE_INSTANCES, []))
             .await
             .map(drop)
     }

@@ -65,7 +65,7 @@ impl Store {
         if let Some(agreed) = self.agreed_lock_nodes().await? {
             return Ok(agreed);
         }
-        self.execute(bind_lock_nodes(&INSERT_LOCK_NODES_IF_MISSING, mine))
+        self.execute_in_transaction(bind_lock_nodes(&INSERT_LOCK_NODES_IF_MISSING, mine))
             .await?;
         let agreed = self.agreed_lock_nodes().await?;
         agreed.ok_or_else(|| ConflictCause::RowMissing.into())
@@ -73,14 +73,14 @@ impl Store {
 
     /// Replaces the lock nodes that the instances on this database have agreed on.
     pub async fn adopt_lock_nodes(&self, mine: &LockNodes) -> Result<(), StoreError> {
-        self.execute(bind_lock_nodes(&REPLACE_LOCK_NODES, mine))
+        self.execute_in_transaction(bind_lock_nodes(&REPLACE_LOCK_NODES, mine))
             .await
             .map(drop)
     }
 
     /// The lock nodes that the instances on this database have agreed on, if any have.
     pub(crate) async fn agreed_lock_nodes(&self) -> Result<Option<LockNodes>, StoreError> {
-        let found = self.find(Statement::new(&SELECT_LOCK_NODES, []), parse_lock_nodes);
+        let found = self.query_rows(Statement::new(&SELECT_LOCK_NODES, []), parse_lock_nodes);
         Ok(found.await?.pop())
     }
 }

@@ -14,7 +14,7 @@ pub(super) mod lists;
 
 use std::time::Duration;
 
-use super::db::row::{Row, damaged_column};
+use super::db::row::{Row, damaged_column_error};
 use super::db::statement::{Hex, Sql, Statement, Value, unhex};
 use super::{Store, StoreError, Transaction};
 use crate::domain::hold_row::LostLine;
@@ -85,7 +85,8 @@ impl Store {
     /// Locks nothing, so a request that is being applied may appear a moment later.
     pub async fn find_requests(&self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
         Ok(without_notes(
-            self.find(select_by_requests(ids), parse_entry).await?,
+            self.query_rows(select_by_requests(ids), parse_full_entry)
+                .await?,
         ))
     }
 
@@ -95,7 +96,10 @@ impl Store {
         id: &RequestId,
     ) -> Result<Option<Duration>, StoreError> {
         let statement = Statement::new(&SELECT_REQUEST_AGE, [id.as_str().into()]);
-        let micros = self.find(statement, |row| row.unsigned("age")).await?.pop();
+        let micros = self
+            .query_rows(statement, |row| row.unsigned("age"))
+            .await?
+            .pop();
         Ok(micros.map(Duration::from_micros))
     }
 }
@@ -105,26 +109,30 @@ impl Transaction {
     /// their rows were locked beforehand, no other transaction can apply any of the requests.
     pub async fn find_requests(&mut self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
         Ok(without_notes(
-            self.find(select_by_requests(ids), parse_entry).await?,
+            self.query_rows(select_by_requests(ids), parse_full_entry)
+                .await?,
         ))
     }
 
     /// Returns the statements that add these entries. The caller runs them in this transaction.
-    pub(super) fn append_to_log<'a>(&mut self, entries: &'a [FullEntry]) -> Vec<Statement<'a>> {
+    pub(super) fn log_insert_statements<'a>(
+        &mut self,
+        entries: &'a [FullEntry],
+    ) -> Vec<Statement<'a>> {
         if let Some(entry) = entries.last() {
             self.session.identify_commit_by((&entry.change).into());
         }
         let statements = entries.chunks(MAX_ENTRIES_PER_INSERT).map(|entries| {
             let rows = Value::Tuples(entries.iter().map(entry_values).collect());
-            Statement::new(&INSERT_ENTRIES, [rows]).must_write(entries.len())
+            Statement::new(&INSERT_ENTRIES, [rows]).expect_rows_written(entries.len())
         });
         statements.collect()
     }
 }
 
 /// A statement that removes the entries with these ids.
-pub(super) fn delete(numbers: &[u64]) -> Statement<'static> {
-    Statement::new(&DELETE_ENTRIES, []).bind_rows(numbers.iter().map(|number| [number]))
+pub(super) fn delete_statement(numbers: &[u64]) -> Statement<'static> {
+    Statement::new(&DELETE_ENTRIES, []).bind_rows_as_json(numbers.iter().map(|number| [number]))
 }
 
 /// A statement that finds the entries of requests.
@@ -132,7 +140,7 @@ pub(super) fn select_by_requests(ids: &[RequestId]) -> Statement<'_> {
     match ids {
         [id] => Statement::new(&SELECT_ENTRIES_OF_REQUEST, [id.as_str().into()]),
         ids => Statement::new(&SELECT_ENTRIES_OF_REQUESTS, [])
-            .bind_rows(ids.iter().map(|id| [Hex(id.as_str())])),
+            .bind_rows_as_json(ids.iter().map(|id| [Hex(id.as_str())])),
     }
 }
 
@@ -147,7 +155,7 @@ fn without_notes(entries: Vec<FullEntry>) -> Vec<LogEntry> {
     entries.map(|entry| entry.change).collect()
 }
 
-pub(super) fn parse_entry(row: &Row) -> Result<FullEntry, StoreError> {
+pub(super) fn parse_full_entry(row: &Row) -> Result<FullEntry, StoreError> {
     let note = Note {
         reason: row.optional_string("reason")?.map(Reason::new_unchecked),
         reference: row
@@ -157,10 +165,10 @@ pub(super) fn parse_entry(row: &Row) -> Result<FullEntry, StoreError> {
     };
     let lost_lines = row.optional_string("lost_lines")?.map(|json| {
         let lines = parse_lost_lines(&json);
-        lines.ok_or_else(|| damaged_column("lost_lines", &json))
+        lines.ok_or_else(|| damaged_column_error("lost_lines", &json))
     });
     Ok(FullEntry {
-        change: parse_change(row)?,
+        change: parse_entry_without_notes(row)?,
         note,
         lost_lines: lost_lines.transpose()?.unwrap_or_default(),
     })
@@ -185,7 +193,7 @@ fn lost_lines_value(lines: &[LostLine]) -> Value<'static> {
     Value::Text((!lines.is_empty()).then(|| json().into()))
 }
 
-fn parse_change(row: &Row) -> Result<LogEntry, StoreError> {
+fn parse_entry_without_notes(row: &Row) -> Result<LogEntry, StoreError> {
     let expires_in = row.optional_unsigned("expires_in")?;
     let expires_in = expires_in.map(ExpiresIn::seconds).transpose();
     let action = row.string("action")?;
@@ -194,14 +202,14 @@ fn parse_change(row: &Row) -> Result<LogEntry, StoreError> {
         key: row.key()?,
         request_id: RequestId::new_unchecked(row.string("request_id")?),
         position: u32::try_from(row.unsigned("position")?)
-            .map_err(|error| damaged_column("position", &error))?,
+            .map_err(|error| damaged_column_error("position", &error))?,
         order_id: row.optional_string("order_id")?.map(OrderId::new_unchecked),
-        expires_in: expires_in.map_err(|error| damaged_column("expires_in", &error))?,
+        expires_in: expires_in.map_err(|error| damaged_column_error("expires_in", &error))?,
         action: action
             .parse()
-            .map_err(|_| damaged_column("action", &action))?,
+            .map_err(|_| damaged_column_error("action", &action))?,
         quantity: Quantity::new(row.unsigned("quantity")?)
-            .map_err(|error| damaged_column("quantity", &error))?,
+            .map_err(|error| damaged_column_error("quantity", &error))?,
         before: row.levels([
             "before_stock",
             "before_available",

@@ -28,7 +28,7 @@ const UPDATE_PRODUCT_IDS: Sql = Sql {
 impl Store {
     /// Atomically moves each of these records to the product that `products` gives for its variant.
     /// Safe to retry. A resident record is rejected, because Redis would keep its old product.
-    pub(crate) async fn regroup(
+    pub(crate) async fn regroup_into_products(
         &self,
         keys: &[StockKey],
         products: &HashMap<Id, Id>,
@@ -42,7 +42,10 @@ impl Store {
             let key = row.record.key;
             return Ok(Err(Rejection::Resident { key }));
         }
-        if let Err(error) = transaction.regroup(&rows, products, reason).await {
+        if let Err(error) = transaction
+            .regroup_into_products(&rows, products, reason)
+            .await
+        {
             transaction.rollback().await;
             // Moving records to another product can insert rows for the purchase limits of
             // customers. A duplicate key means that a simultaneous order has inserted such a row
@@ -57,13 +60,13 @@ impl Store {
 }
 
 impl Transaction {
-    async fn regroup(
+    async fn regroup_into_products(
         &mut self,
         rows: &[StockRow],
         products: &HashMap<Id, Id>,
         reason: &Reason,
     ) -> Result<(), StoreError> {
-        self.carry_over_limits(rows, products).await?;
+        self.copy_limits_to_new_products(rows, products).await?;
         let mut moves = Vec::new();
         let mut versions = Vec::new();
         let mut entries = Vec::new();
@@ -74,9 +77,9 @@ impl Transaction {
             versions.push(RowWrite::new(row, after));
             entries.push(regroup_entry(&after.record, reason));
         }
-        let mut statements = vec![Statement::new(&UPDATE_PRODUCT_IDS, []).bind_rows(moves)];
-        statements.extend(writes::update(&versions));
-        statements.extend(self.append_to_log(&entries));
+        let mut statements = vec![Statement::new(&UPDATE_PRODUCT_IDS, []).bind_rows_as_json(moves)];
+        statements.extend(writes::update_statement(&versions));
+        statements.extend(self.log_insert_statements(&entries));
         self.execute_all(statements).await
     }
 }

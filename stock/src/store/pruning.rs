@@ -8,7 +8,7 @@ use super::db::session::Session;
 use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::feed::pruned::PruningLedger;
 use super::feed::{ChangeCursor, FeedHead};
-use super::records::writes::update_pruned_versions;
+use super::records::writes::pruned_versions_statement;
 use super::{MAX_PAGE, PageSize, Store, StoreError, log};
 use crate::domain::operation::StockKey;
 
@@ -31,7 +31,7 @@ const SELECT_OLDEST_ENTRIES: Sql = Sql {
 ///
 /// NOTE: this must not be a subquery of [`SELECT_OLDEST_ENTRIES`]. MySQL would then read a whole
 /// basket for each of its entries.
-const SELECT_LAST_ENTRY_IDS: Sql = Sql {
+const SELECT_LAST_ENTRY_IDS_OF_REQUESTS: Sql = Sql {
     mysql: concat!("SELECT k.first_id, (SELECT MAX(id) FROM product_stock_logs FORCE INDEX (product_stock_logs_request)
             WHERE request_id = ", unhex!(ascii, "k.request"), ") AS last_id
         FROM JSON_TABLE(?, '$[*]' COLUMNS (request VARCHAR(128) CHARACTER SET ascii PATH '$[0]', first_id BIGINT PATH '$[1]')) AS k"),
@@ -58,7 +58,7 @@ impl Store {
 
     /// Like [`prune`](Self::prune), with an age that is measured by the database's clock.
     pub(crate) async fn prune_older_than(&self, age: Duration) -> Result<(u64, u64), StoreError> {
-        let before = self.now().await?.checked_sub(age);
+        let before = self.database_time().await?.checked_sub(age);
         self.prune(before.unwrap_or(SystemTime::UNIX_EPOCH)).await
     }
 
@@ -69,12 +69,15 @@ impl Store {
     /// Entries are always removed from the start of the log, so a record's remaining log has no
     /// gaps, even if the clock was changed.
     pub async fn prune_logs(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
-        let head = self.feed_head(&FeedHead::default()).await?.decided;
-        let mut session = self.transactions.session().await?.begin().await?;
+        let head = self
+            .read_and_advance_feed_head(&FeedHead::default())
+            .await?
+            .decided;
+        let mut session = self.transactions.acquire_session().await?.begin().await?;
         // The change feed must know which log ids were pruned. On MySQL, a missing id may also just
         // be unused, so record the pruned ids in `PruningLedger`. SQLite uses every id, so all ids
         // below its oldest entry were pruned.
-        let ledger = if self.has_log_gaps() {
+        let ledger = if self.log_can_have_gaps() {
             Some(PruningLedger::lock(&mut session, &head).await?)
         } else {
             None
@@ -88,10 +91,10 @@ impl Store {
             .iter()
             .map(|old| (old.key, [old.stock_id, old.version]));
         session
-            .execute(update_pruned_versions(versions.collect()))
+            .execute(pruned_versions_statement(versions.collect()))
             .await?;
         let ids: Vec<_> = oldest.iter().map(|old| old.id).collect();
-        let deleted = session.execute(log::delete(&ids)).await?;
+        let deleted = session.execute(log::delete_statement(&ids)).await?;
         if let Some(ledger) = ledger {
             ledger
                 .note_pruned(&mut session, &head, &ids, deleted)
@@ -103,7 +106,7 @@ impl Store {
 }
 
 /// An entry that may be pruned.
-struct OldEntry {
+struct PruneCandidate {
     id: u64,
     request_id: String,
     key: StockKey,
@@ -112,7 +115,7 @@ struct OldEntry {
     created_at: Option<SystemTime>,
 }
 
-impl OldEntry {
+impl PruneCandidate {
     fn from_row(row: &Row) -> Result<Self, StoreError> {
         Ok(Self {
             id: row.row_id()?,
@@ -120,7 +123,7 @@ impl OldEntry {
             key: row.key()?,
             stock_id: row.unsigned("stock_id")?,
             version: row.unsigned("version")?,
-            created_at: row.time("created_at")?,
+            created_at: row.time_from_unix_micros("created_at")?,
         })
     }
 }
@@ -133,7 +136,7 @@ async fn find_prunable_entries(
     before: SystemTime,
     size: PageSize,
     head: &ChangeCursor,
-) -> Result<Vec<OldEntry>, StoreError> {
+) -> Result<Vec<PruneCandidate>, StoreError> {
     let page = u64::from(size.get());
     let mut limit = page;
     loop {
@@ -142,18 +145,18 @@ async fn find_prunable_entries(
             .await?;
         let mut entries: Vec<_> = found
             .iter()
-            .map(OldEntry::from_row)
+            .map(PruneCandidate::from_row)
             .collect::<Result<_, _>>()?;
         let old = entries
             .iter()
             .take_while(|entry| entry.created_at < Some(before) && head.contains(entry.id))
             .count();
-        let last_ids = find_last_ids(session, &entries[..old]).await?;
-        let whole = whole_requests_len(&entries[..old], &last_ids, page);
+        let last_ids = find_last_entry_ids_of_requests(session, &entries[..old]).await?;
+        let whole = prefix_len_with_whole_requests(&entries[..old], &last_ids, page);
         if whole == 0
             && let Some(obstacle) = entries.get(old)
         {
-            warn_if_in_future(obstacle, session.now().await?);
+            warn_if_in_future(obstacle, session.database_time().await?);
         }
         if (old as u64) < limit || whole as u64 >= page {
             entries.truncate(whole);
@@ -164,9 +167,9 @@ async fn find_prunable_entries(
 }
 
 /// Maps the id of each request's first entry to the id of its last entry.
-async fn find_last_ids(
+async fn find_last_entry_ids_of_requests(
     session: &mut Session,
-    entries: &[OldEntry],
+    entries: &[PruneCandidate],
 ) -> Result<HashMap<u64, u64>, StoreError> {
     let mut first_ids = HashMap::new();
     for entry in entries {
@@ -175,7 +178,8 @@ async fn find_last_ids(
     let requests = first_ids
         .into_iter()
         .map(|(request, id)| (Hex(request), id));
-    let statement = Statement::new(&SELECT_LAST_ENTRY_IDS, []).bind_rows(requests);
+    let statement =
+        Statement::new(&SELECT_LAST_ENTRY_IDS_OF_REQUESTS, []).bind_rows_as_json(requests);
     let mut last_ids = HashMap::new();
     for row in session.fetch_all(statement).await? {
         // The entries are gone if an older version has pruned them in the meantime.
@@ -188,7 +192,7 @@ async fn find_last_ids(
 /// Warns about an entry that was written with a wrong clock, because it blocks the pruning of all
 /// later entries. The operator must wait for a newer entry before correcting it, because instances
 /// would mistake an edit of the newest entry for a restore.
-fn warn_if_in_future(entry: &OldEntry, now: SystemTime) {
+fn warn_if_in_future(entry: &PruneCandidate, now: SystemTime) {
     if let Some(created_at) = entry.created_at.filter(|created_at| *created_at > now) {
         tracing::warn!(
             entry = entry.id,
@@ -202,7 +206,11 @@ fn warn_if_in_future(entry: &OldEntry, now: SystemTime) {
 
 /// Returns the length of the shortest prefix of `entries` that fills a page without splitting a
 /// request. If there is none, returns the length of the longest prefix that splits no request.
-fn whole_requests_len(entries: &[OldEntry], last_ids: &HashMap<u64, u64>, page: u64) -> usize {
+fn prefix_len_with_whole_requests(
+    entries: &[PruneCandidate],
+    last_ids: &HashMap<u64, u64>,
+    page: u64,
+) -> usize {
     let mut last = 0;
     let mut whole = 0;
     for (count, entry) in (1..).zip(entries) {
@@ -223,7 +231,7 @@ mod tests {
 
     fn whole(lasts: &[u64], page: u64) -> usize {
         let key = StockKey::new(1, 0).unwrap();
-        let old = |id| OldEntry {
+        let old = |id| PruneCandidate {
             id,
             request_id: String::new(),
             key,
@@ -232,7 +240,7 @@ mod tests {
             created_at: None,
         };
         let entries = Vec::from_iter((1..).take(lasts.len()).map(old));
-        whole_requests_len(&entries, &(1..).zip(lasts.iter().copied()).collect(), page)
+        prefix_len_with_whole_requests(&entries, &(1..).zip(lasts.iter().copied()).collect(), page)
     }
 
     #[test]

@@ -16,7 +16,7 @@ macro_rules! select_by_keys {
         select_by_keys!("SELECT ", $lock)
     };
     ($select:expr, $lock:literal) => {
-        SqlByKeys {
+        SqlForOneOrSeveralKeys {
             one: Sql {
                 mysql: concat!($select, record_columns!(), "FROM product_stocks AS s WHERE variant_id = ? AND warehouse_id = ? ", $lock),
                 sqlite: concat!("SELECT ", record_columns!(), "FROM product_stocks AS s WHERE variant_id = ? AND warehouse_id = ?"),
@@ -38,7 +38,7 @@ macro_rules! select_by_keys {
 mod lists;
 pub(super) mod writes;
 
-pub(crate) use self::lists::{PrefixSearch, RecordSearch};
+pub(crate) use self::lists::{RecordSearch, SkuPrefixSearch};
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement, sorted_distinct};
 use super::{MAX_PAGE, PageSize, Store, StoreError, Transaction};
@@ -47,16 +47,18 @@ use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::timing::select_within;
 
-const SELECT_RECORDS: SqlByKeys = select_by_keys!("");
-const LOCK_RECORDS: SqlByKeys = select_by_keys!("FOR UPDATE");
-const LOCK_RECORDS_SKIP_LOCKED: SqlByKeys = select_by_keys!("FOR UPDATE SKIP LOCKED");
-const LOCK_RECORDS_SHORT_WAIT: SqlByKeys = select_by_keys!(select_within!(short), "FOR UPDATE");
-const LOCK_RECORDS_MEDIUM_WAIT: SqlByKeys = select_by_keys!(select_within!(medium), "FOR UPDATE");
+const SELECT_RECORDS: SqlForOneOrSeveralKeys = select_by_keys!("");
+const LOCK_RECORDS: SqlForOneOrSeveralKeys = select_by_keys!("FOR UPDATE");
+const LOCK_RECORDS_SKIP_LOCKED: SqlForOneOrSeveralKeys = select_by_keys!("FOR UPDATE SKIP LOCKED");
+const LOCK_RECORDS_SHORT_WAIT: SqlForOneOrSeveralKeys =
+    select_by_keys!(select_within!(short), "FOR UPDATE");
+const LOCK_RECORDS_MEDIUM_WAIT: SqlForOneOrSeveralKeys =
+    select_by_keys!(select_within!(medium), "FOR UPDATE");
 
 /// How long a transaction waits for rows that other transactions have locked. `timing.rs` has the
 /// times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LockWait {
+pub(crate) enum RowLockWait {
     /// As long as the database allows, which is some seconds.
     Long,
     /// A longer wait, for rows that were busy at the first attempt.
@@ -68,17 +70,17 @@ pub(crate) enum LockWait {
 }
 
 /// Two forms of a query: one for a single key, and one that visits several keys in sorted order.
-struct SqlByKeys {
+struct SqlForOneOrSeveralKeys {
     one: Sql,
     several: Sql,
 }
 
-impl SqlByKeys {
+impl SqlForOneOrSeveralKeys {
     fn for_keys(&'static self, keys: &[StockKey]) -> Statement<'static> {
         let numbers = |key: &StockKey| [key.variant_id.get(), key.warehouse_id.get()];
         match keys {
             [key] => Statement::new(&self.one, numbers(key).map(Into::into)),
-            keys => Statement::new(&self.several, []).bind_rows(keys.iter().map(numbers)),
+            keys => Statement::new(&self.several, []).bind_rows_as_json(keys.iter().map(numbers)),
         }
     }
 }
@@ -91,7 +93,7 @@ impl Store {
 
     /// The rows of those records that exist, sorted by key. Locks nothing.
     pub async fn read_many(&self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.find(SELECT_RECORDS.for_keys(keys), parse_stock_row)
+        self.query_rows(SELECT_RECORDS.for_keys(keys), parse_stock_row)
             .await
     }
 
@@ -118,7 +120,9 @@ impl Store {
     /// Whether a record exists. Concurrent callers share one query.
     pub(crate) async fn has_record(&self, key: StockKey) -> Result<bool, StoreError> {
         let read = |keys: Vec<_>| async move {
-            let found = self.find(SELECT_RECORDS.for_keys(&keys), Row::key).await?;
+            let found = self
+                .query_rows(SELECT_RECORDS.for_keys(&keys), Row::key)
+                .await?;
             Ok(found.into_iter().collect())
         };
         Ok(self.shared.records.run(&[key], read).await?.contains(&key))
@@ -126,10 +130,15 @@ impl Store {
 
     /// Returns warehouses in which a variant has a record. Concurrent callers share a single page
     /// of records, so the list can be incomplete.
-    pub(crate) async fn warehouses_of(&self, variant_id: Id) -> Result<Vec<Id>, StoreError> {
+    pub(crate) async fn some_warehouses_of(&self, variant_id: Id) -> Result<Vec<Id>, StoreError> {
         let read = |variant_ids: Vec<Id>| async move {
             let variant_ids = sorted_distinct(variant_ids.into_iter());
-            let page = self.list_variants(&variant_ids, None, None, PageSize::clamped(MAX_PAGE));
+            let page = self.list_records_of_variants(
+                &variant_ids,
+                None,
+                None,
+                PageSize::clamped(MAX_PAGE),
+            );
             Ok(page
                 .await?
                 .items
@@ -151,27 +160,28 @@ impl Transaction {
     /// Locks the rows of those records that exist, until the transaction ends. Waits for other
     /// writers; [`StoreError::Conflict`] if one of them takes too long.
     pub async fn lock_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.lock_rows_with(keys, LockWait::Long).await
+        self.lock_rows_with_wait(keys, RowLockWait::Long).await
     }
 
     /// Like [`lock_rows`](Self::lock_rows), with this wait.
-    pub(crate) async fn lock_rows_with(
+    pub(crate) async fn lock_rows_with_wait(
         &mut self,
         keys: &[StockKey],
-        wait: LockWait,
+        wait: RowLockWait,
     ) -> Result<Vec<StockRow>, StoreError> {
-        self.find(lock_statement(keys, wait), parse_stock_row).await
+        self.query_rows(lock_statement(keys, wait), parse_stock_row)
+            .await
     }
 
-    /// Like [`lock_rows_with`](Self::lock_rows_with), but returns `None` if rows are still locked
-    /// after a short or medium wait. The transaction continues, and may have locked some of the
-    /// rows.
-    pub(crate) async fn lock_rows_within(
+    /// Like [`lock_rows_with_wait`](Self::lock_rows_with_wait), but returns `None` if rows are
+    /// still locked after a short or medium wait. The transaction continues, and may have
+    /// locked some of the rows.
+    pub(crate) async fn try_lock_rows_within(
         &mut self,
         keys: &[StockKey],
-        wait: LockWait,
+        wait: RowLockWait,
     ) -> Result<Option<Vec<StockRow>>, StoreError> {
-        match self.lock_rows_with(keys, wait).await {
+        match self.lock_rows_with_wait(keys, wait).await {
             Err(error) if error.is_statement_timeout() => Ok(None),
             found => found.map(Some),
         }
@@ -180,18 +190,18 @@ impl Transaction {
     /// The rows of those records that exist, as they were last committed. Locks nothing and does
     /// not wait.
     pub async fn read_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.find(SELECT_RECORDS.for_keys(keys), parse_stock_row)
+        self.query_rows(SELECT_RECORDS.for_keys(keys), parse_stock_row)
             .await
     }
 }
 
 /// A statement that locks the rows of these records, and returns them.
-pub(super) fn lock_statement(keys: &[StockKey], wait: LockWait) -> Statement<'static> {
-    let statements: &'static SqlByKeys = match wait {
-        LockWait::Long => &LOCK_RECORDS,
-        LockWait::Medium => &LOCK_RECORDS_MEDIUM_WAIT,
-        LockWait::Short => &LOCK_RECORDS_SHORT_WAIT,
-        LockWait::None => &LOCK_RECORDS_SKIP_LOCKED,
+pub(super) fn lock_statement(keys: &[StockKey], wait: RowLockWait) -> Statement<'static> {
+    let statements: &'static SqlForOneOrSeveralKeys = match wait {
+        RowLockWait::Long => &LOCK_RECORDS,
+        RowLockWait::Medium => &LOCK_RECORDS_MEDIUM_WAIT,
+        RowLockWait::Short => &LOCK_RECORDS_SHORT_WAIT,
+        RowLockWait::None => &LOCK_RECORDS_SKIP_LOCKED,
     };
     statements.for_keys(keys)
 }

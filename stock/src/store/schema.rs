@@ -13,7 +13,7 @@ use super::{Store, StoreError};
 pub(super) const COPY_MARK_VERSION: u64 = 0;
 
 /// An update that matches no rows. A server that rejects writes still rejects it.
-const NO_OP_UPDATE: Sql = Sql::portable("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
+const NO_OP_WRITE_PROBE: Sql = Sql::portable("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
 
 /// Selects the migrations that were started, whether or not they finished.
 const SELECT_MIGRATIONS: Sql =
@@ -32,7 +32,7 @@ impl Store {
     #[cfg(feature = "service")]
     pub(crate) async fn schema_version(&self) -> Result<u64, StoreError> {
         match self.check_migrations().await {
-            Ok(_) => Ok(migrations::SQLITE.iter().count() as u64),
+            Ok(_) => Ok(migrations::SQLITE_MIGRATOR.iter().count() as u64),
             Err(StoreError::OlderSchema { missing }) => Ok(missing - 1),
             Err(StoreError::MissingTable(_)) => Ok(0),
             Err(error) => Err(error),
@@ -69,15 +69,15 @@ impl Store {
     /// Returns true if there are any such newer migrations.
     pub async fn check_schema(&self) -> Result<bool, StoreError> {
         let is_newer = self.check_migrations().await?;
-        self.try_to_write().await?;
+        self.check_accepts_writes().await?;
         Ok(is_newer)
     }
 
     /// Fails if the server rejects writes. Changes nothing.
-    pub(crate) async fn try_to_write(&self) -> Result<(), StoreError> {
+    pub(crate) async fn check_accepts_writes(&self) -> Result<(), StoreError> {
         // Skip the trial on SQLite, where it would have to wait behind the real writes.
         if let Pool::MySql(..) = &self.transactions {
-            self.execute_in_one_round_trip(Statement::new(&NO_OP_UPDATE, []))
+            self.execute_in_one_round_trip(Statement::new(&NO_OP_WRITE_PROBE, []))
                 .await?;
         }
         Ok(())
@@ -86,15 +86,15 @@ impl Store {
     /// The part of [`check_schema`](Self::check_schema) that only reads.
     pub(crate) async fn check_migrations(&self) -> Result<bool, StoreError> {
         let found = self
-            .find(Statement::new(&SELECT_MIGRATIONS, []), parse_migration_row)
+            .query_rows(Statement::new(&SELECT_MIGRATIONS, []), parse_migration_row)
             .await?;
         if found.iter().any(|row| row.version == COPY_MARK_VERSION) {
             let reason = "a `stock copy` into it is unfinished; run that command again";
             return Err(MigrateError::Source(reason.into()).into());
         }
         let migrator = match &self.transactions {
-            Pool::MySql(..) => &migrations::MYSQL,
-            Pool::Sqlite(..) => &migrations::SQLITE,
+            Pool::MySql(..) => &migrations::MYSQL_MIGRATOR,
+            Pool::Sqlite(..) => &migrations::SQLITE_MIGRATOR,
         };
         let known: Vec<_> = migrator
             .iter()

@@ -13,7 +13,7 @@ const MAX_KEYS_PER_BATCH: usize = 1_000;
 
 /// How long a batch waits for the query in flight. The wait is limited, because that query may hang
 /// on a dead connection.
-const IN_FLIGHT_QUERY_TIMEOUT: Duration = Duration::from_millis(100);
+const MAX_WAIT_FOR_QUERY_IN_FLIGHT: Duration = Duration::from_millis(100);
 
 /// Collects the keys of callers while a query is in flight. The next query reads all of them.
 ///
@@ -55,7 +55,8 @@ impl<K: Clone, V> SharedQuery<K, V> {
     where
         F: Future<Output = Result<V, StoreError>>,
     {
-        self.run_after(IN_FLIGHT_QUERY_TIMEOUT, keys, query).await
+        self.run_after_query_in_flight(MAX_WAIT_FOR_QUERY_IN_FLIGHT, keys, query)
+            .await
     }
 
     /// Like [`run`](Self::run), but always waits for the query in flight. This is for a write,
@@ -70,11 +71,12 @@ impl<K: Clone, V> SharedQuery<K, V> {
     where
         F: Future<Output = Result<V, StoreError>>,
     {
-        self.run_after(Duration::MAX, keys, query).await
+        self.run_after_query_in_flight(Duration::MAX, keys, query)
+            .await
     }
 
     /// Runs the query when the query in flight has ended, or after `max_wait`.
-    async fn run_after<F>(
+    async fn run_after_query_in_flight<F>(
         &self,
         max_wait: Duration,
         keys: &[K],
@@ -83,7 +85,7 @@ impl<K: Clone, V> SharedQuery<K, V> {
     where
         F: Future<Output = Result<V, StoreError>>,
     {
-        let batch = self.join(keys);
+        let batch = self.join_open_batch(keys);
         let shared = || async {
             let _turn = tokio::time::timeout(max_wait, self.in_flight.lock()).await;
             self.open.lock().take_if(|open| Arc::ptr_eq(open, &batch));
@@ -99,7 +101,7 @@ impl<K: Clone, V> SharedQuery<K, V> {
         }
     }
 
-    fn join(&self, keys: &[K]) -> Arc<Batch<K, V>> {
+    fn join_open_batch(&self, keys: &[K]) -> Arc<Batch<K, V>> {
         let mut open = self.open.lock();
         open.take_if(|batch| batch.keys.lock().len() + keys.len() > MAX_KEYS_PER_BATCH);
         let batch = open.get_or_insert_with(|| {

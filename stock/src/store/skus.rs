@@ -95,12 +95,16 @@ impl Store {
         let skus = sorted_distinct(skus.iter())
             .into_iter()
             .map(|sku| [Hex(sku.as_str())]);
-        let statement = Statement::new(&SELECT_BINDINGS_OF_SKUS, []).bind_rows(skus);
+        let statement = Statement::new(&SELECT_BINDINGS_OF_SKUS, []).bind_rows_as_json(skus);
         let read = |row: &Row| {
-            let asked = Sku::new(&row.string("asked")?).map_err(damaged_sku_row)?;
+            let asked = Sku::new(&row.string("asked")?).map_err(damaged_sku_error)?;
             Ok((asked, parse_binding(row)?))
         };
-        Ok(self.find(statement, read).await?.into_iter().collect())
+        Ok(self
+            .query_rows(statement, read)
+            .await?
+            .into_iter()
+            .collect())
     }
 
     /// The bindings of those variants that have one.
@@ -113,8 +117,9 @@ impl Store {
         }
         let read = |variant_ids: Vec<Id>| async move {
             let variant_ids = sorted_distinct(variant_ids.iter().map(|id| [id.get()]));
-            let statement = Statement::new(&SELECT_BINDINGS_OF_VARIANTS, []).bind_rows(variant_ids);
-            let found = self.find(statement, parse_binding).await?.into_iter();
+            let statement =
+                Statement::new(&SELECT_BINDINGS_OF_VARIANTS, []).bind_rows_as_json(variant_ids);
+            let found = self.query_rows(statement, parse_binding).await?.into_iter();
             Ok(found.map(|binding| (binding.variant_id, binding)).collect())
         };
         let found = self.shared.skus_of_variants.run(variant_ids, read).await?;
@@ -124,9 +129,13 @@ impl Store {
 
     /// Gives a variant a new SKU. Fails with [`StoreError::Conflict`] if `present` is outdated, or
     /// another variant has or had that SKU.
-    pub(crate) async fn rename(&self, present: &SkuBinding, to: &Sku) -> Result<(), StoreError> {
+    pub(crate) async fn rename_variant_sku(
+        &self,
+        present: &SkuBinding,
+        to: &Sku,
+    ) -> Result<(), StoreError> {
         let mut transaction = self.begin().await?;
-        let Err(error) = transaction.rename(present, to).await else {
+        let Err(error) = transaction.rename_variant_sku(present, to).await else {
             return transaction.commit().await;
         };
         transaction.rollback().await;
@@ -138,12 +147,16 @@ impl Store {
 }
 
 impl Transaction {
-    async fn rename(&mut self, present: &SkuBinding, to: &Sku) -> Result<(), StoreError> {
+    async fn rename_variant_sku(
+        &mut self,
+        present: &SkuBinding,
+        to: &Sku,
+    ) -> Result<(), StoreError> {
         let from = present.sku.as_str();
         let variant_id = present.variant_id.get();
         let rename = Statement::new(&RENAME_SKU, [to.as_str().into(), from.into()]);
         self.execute_all([
-            rename.bind(variant_id).must_write(1),
+            rename.bind(variant_id).expect_rows_written(1),
             Statement::new(&INSERT_FORMER_SKU, [from.into(), variant_id.into()]),
             // Remove the new SKU from the list of SKUs that the variant had earlier. It is in that
             // list if a rename is undone, as in A to B to A.
@@ -160,8 +173,8 @@ impl Transaction {
             return Ok(());
         }
         let skus = skus.iter().map(|sku| [Hex(sku.as_str())]);
-        let statement = Statement::new(&SELECT_ANY_FORMER_SKU, []).bind_rows(skus);
-        if self.find(statement, |_| Ok(())).await?.is_empty() {
+        let statement = Statement::new(&SELECT_ANY_FORMER_SKU, []).bind_rows_as_json(skus);
+        if self.query_rows(statement, |_| Ok(())).await?.is_empty() {
             return Ok(());
         }
         Err(ConflictCause::CreatedMeanwhile.into())
@@ -169,11 +182,11 @@ impl Transaction {
 }
 
 /// A statement that inserts these bindings, if there are any.
-pub(super) fn insert(bindings: &[SkuBinding]) -> Option<Statement<'static>> {
+pub(super) fn insert_statement(bindings: &[SkuBinding]) -> Option<Statement<'static>> {
     let rows = bindings
         .iter()
         .map(|binding| (Hex(binding.sku.as_str()), binding.variant_id.get()));
-    (!bindings.is_empty()).then(|| Statement::new(&INSERT_SKUS, []).bind_rows(rows))
+    (!bindings.is_empty()).then(|| Statement::new(&INSERT_SKUS, []).bind_rows_as_json(rows))
 }
 
 /// The column `sku` of a row. `None` for NULL.
@@ -183,17 +196,17 @@ pub(super) fn parse_sku(row: &Row) -> Result<Option<Sku>, StoreError> {
         .as_deref()
         .map(Sku::new)
         .transpose();
-    sku.map_err(damaged_sku_row)
+    sku.map_err(damaged_sku_error)
 }
 
 pub(super) fn parse_binding(row: &Row) -> Result<SkuBinding, StoreError> {
     Ok(SkuBinding {
-        sku: Sku::new(&row.string("sku")?).map_err(damaged_sku_row)?,
-        variant_id: Id::new(row.unsigned("variant_id")?).map_err(damaged_sku_row)?,
+        sku: Sku::new(&row.string("sku")?).map_err(damaged_sku_error)?,
+        variant_id: Id::new(row.unsigned("variant_id")?).map_err(damaged_sku_error)?,
     })
 }
 
-fn damaged_sku_row(error: impl std::fmt::Display) -> StoreError {
+fn damaged_sku_error(error: impl std::fmt::Display) -> StoreError {
     StoreError::Damaged {
         reason: format!("stock_skus: {error}"),
     }

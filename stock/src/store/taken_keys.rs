@@ -62,9 +62,9 @@ impl Store {
         if changeset.entries.is_empty() && changeset.customer_rows.is_empty() {
             return Ok(taken);
         }
-        let mut session = self.reads.session().await?;
+        let mut session = self.reads.acquire_session().await?;
         let found = session
-            .fetch_uncommitted(&select_taken_keys(changeset))
+            .fetch_including_uncommitted(&select_taken_keys(changeset))
             .await?;
         session.return_to_pool();
         for row in found {
@@ -92,7 +92,9 @@ fn select_taken_keys(changeset: &Changeset) -> Statement<'static> {
     let firsts = changes.filter(|change| change.position == 0);
     let rows = || changeset.customer_rows.iter();
     Statement::new(&SELECT_TAKEN_KEYS, [])
-        .bind_rows(firsts.map(|change| [Hex(change.request_id.as_str())]))
-        .bind_rows(rows().map(|row| (Hex(row.order_id.as_str()), row.position)))
-        .bind_rows(rows().filter_map(|row| Some((Hex(row.customer.as_str()), row.check?.turn))))
+        .bind_rows_as_json(firsts.map(|change| [Hex(change.request_id.as_str())]))
+        .bind_rows_as_json(rows().map(|row| (Hex(row.order_id.as_str()), row.position)))
+        .bind_rows_as_json(
+            rows().filter_map(|row| Some((Hex(row.customer.as_str()), row.check?.turn))),
+        )
 }

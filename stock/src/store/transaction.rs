@@ -19,20 +19,23 @@ impl Transaction {
     /// Commits the transaction. After [`StoreError::Unknown`], its changes may or may not have been
     /// written. After any other error, nothing was written.
     pub async fn commit(self) -> Result<(), StoreError> {
-        self.commit_after(&[]).await
+        self.commit_after_checks(&[]).await
     }
 
     /// Like [`commit`](Self::commit), but first runs `checks` in the same round trip. A check
     /// signals failure with a duplicate key error.
-    pub(super) async fn commit_after(self, checks: &[Statement<'_>]) -> Result<(), StoreError> {
-        let committed = self.session.commit_after(checks).await;
+    pub(super) async fn commit_after_checks(
+        self,
+        checks: &[Statement<'_>],
+    ) -> Result<(), StoreError> {
+        let committed = self.session.run_and_commit(checks).await;
         committed.map_err(|error| match error {
             StoreError::Conflict(_) | StoreError::ReadOnly(_) | StoreError::Full(_) => error,
             error if error.is_unique_violation() => ConflictCause::RowChanged.into(),
             // The database user lacks a privilege. COMMIT needs none, so one of `checks` was
             // denied, and the server has skipped the COMMIT after it. So report a definite failure,
             // not an unknown outcome.
-            error if error.is_denied() => error,
+            error if error.is_missing_privilege() => error,
             error => StoreError::Unknown(Box::new(error)),
         })
     }
@@ -49,7 +52,7 @@ impl Transaction {
     }
 
     /// Runs a query, and converts each row of the result with `read`.
-    pub(super) async fn find<T>(
+    pub(super) async fn query_rows<T>(
         &mut self,
         statement: Statement<'_>,
         read: fn(&Row) -> Result<T, StoreError>,

@@ -10,7 +10,7 @@ use crate::status::OK;
 use crate::summary::{DataVisibility, LockSummary, require_quorum};
 
 pub(crate) async fn inspect(options: &options::Inspect, output: Output) -> Result<u8, FatalError> {
-    let redlock = NodeUrls::read(&options.nodes)?.build_observer(&options.nodes)?;
+    let redlock = NodeUrls::read(&options.nodes)?.build_read_only_manager(&options.nodes)?;
     let resource = &options.resource;
     let data = DataVisibility::from_flag(options.include_data);
     let (summary, inspection) = LockSummary::read(&redlock, resource, data).await?;

@@ -10,11 +10,11 @@ use crate::settings::NodeUrls;
 use crate::status::OK;
 
 pub(crate) async fn list(options: &options::List, output: Output) -> Result<u8, FatalError> {
-    let redlock = NodeUrls::read(&options.nodes)?.build_observer(&options.nodes)?;
+    let redlock = NodeUrls::read(&options.nodes)?.build_read_only_manager(&options.nodes)?;
     let prefix = options.prefix.as_deref().unwrap_or_default();
     let listing = redlock.list(prefix).await.map_err(|error| match &error {
         ListError::Unavailable { nodes, .. } => {
-            FatalError::unavailable(error.to_string()).with_nodes(nodes)
+            FatalError::unavailable(error.to_string()).with_failed_nodes(nodes)
         }
         _ => FatalError::usage(error.to_string()),
     })?;

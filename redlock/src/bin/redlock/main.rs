@@ -48,7 +48,7 @@ fn main() -> ExitCode {
     }
     let mut cli = match Cli::try_parse() {
         Ok(cli) => cli,
-        Err(error) => return report_parse_error(&usage::with_advice(error, &args)),
+        Err(error) => return report_parse_error(&usage::with_separator_hint(error, &args)),
     };
     let output = Output::new(
         cli.command
@@ -71,10 +71,11 @@ fn build_runtime() -> std::io::Result<tokio::runtime::Runtime> {
 
 fn run_subcommand(command: &mut Command, output: Output) -> Result<u8, FatalError> {
     if let Some(nodes) = command.node_options_mut() {
-        settings::read_max_ttl(nodes)?;
+        settings::fill_max_ttl_from_env(nodes)?;
     }
-    let runtime = build_runtime()
-        .map_err(|error| FatalError::system("failed to start the async runtime", &error))?;
+    let runtime = build_runtime().map_err(|error| {
+        FatalError::system_call_failed("failed to start the async runtime", &error)
+    })?;
     runtime.block_on(async {
         match &*command {
             Command::Run(options) => run::run(options, output).await,

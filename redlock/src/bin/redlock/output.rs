@@ -51,7 +51,7 @@ impl Output {
 
     /// Prints an event, in JSON mode only. Events go to standard error, because standard output
     /// belongs to the command under the lock.
-    pub(crate) fn print_event(self, event: &str, mut value: Value) {
+    pub(crate) fn print_event_if_json(self, event: &str, mut value: Value) {
         if self.json {
             value["event"] = json!(event);
             stderr::print(&value.to_string());
@@ -61,7 +61,7 @@ impl Output {
     /// Prints a warning.
     pub(crate) fn warn(self, message: &str) {
         if self.json {
-            self.print_event("warning", json!({ "message": message }));
+            self.print_event_if_json("warning", json!({ "message": message }));
         } else {
             stderr::print(&format!("redlock: {message}"));
         }
@@ -74,7 +74,7 @@ impl Output {
             value["code"] = json!(error.code);
             value["status"] = json!(error.status);
             value["message"] = json!(error.message);
-            self.print_event("error", value);
+            self.print_event_if_json("error", value);
         } else {
             stderr::print(&format!("redlock: {}", error.message));
         }
@@ -92,9 +92,9 @@ pub(crate) fn print(bytes: &[u8]) -> Result<(), FatalError> {
 /// that the reader has seen enough.
 pub(crate) fn flush_stdout(written: io::Result<()>) -> Result<(), FatalError> {
     match written.and_then(|()| io::stdout().flush()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            Err(FatalError::system("failed to print the result", &error))
-        }
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(
+            FatalError::system_call_failed("failed to print the result", &error),
+        ),
         _ => Ok(()),
     }
 }
@@ -194,7 +194,7 @@ impl FatalError {
     }
 
     /// The key of `resource` never expires.
-    pub(crate) fn never_expires(resource: &str) -> Self {
+    pub(crate) fn key_never_expires(resource: &str) -> Self {
         Self::contended(format!(
             "the key of `{resource}` never expires. If it is another library's lock, wait until \
              it is released, because a key prefix or a forced release would break mutual \
@@ -206,7 +206,7 @@ impl FatalError {
     }
 
     /// The lock was lost. `what` says what happened to the command.
-    pub(crate) fn lost(resource: &str, reason: LossReason, what: &str) -> Self {
+    pub(crate) fn lock_lost(resource: &str, reason: LossReason, what: &str) -> Self {
         let fatal = Self::new(
             LOCK_LOST,
             "lost",
@@ -222,7 +222,7 @@ impl FatalError {
     }
 
     /// The command could not be started.
-    pub(crate) fn not_started(program: &str, error: &io::Error) -> Self {
+    pub(crate) fn command_not_started(program: &str, error: &io::Error) -> Self {
         use io::ErrorKind::{InvalidFilename, NotFound};
         let hint = if matches!(error.kind(), NotFound | InvalidFilename)
             && looks_like_shell_code(program)
@@ -243,12 +243,12 @@ impl FatalError {
     }
 
     /// A system call failed.
-    pub(crate) fn system(what: &str, error: &dyn Display) -> Self {
+    pub(crate) fn system_call_failed(what: &str, error: &dyn Display) -> Self {
         Self::new(SYSTEM_ERROR, "system", format!("{what}: {error}"))
     }
 
     /// Whether the lock was lost for a reason other than `--max-hold`.
-    pub(crate) fn is_unplanned_loss(&self) -> bool {
+    pub(crate) fn is_loss_other_than_max_hold(&self) -> bool {
         self.status == LOCK_LOST && self.details.get("reason") != Some(&json!("max-hold"))
     }
 
@@ -259,7 +259,7 @@ impl FatalError {
     }
 
     /// Adds the nodes that failed.
-    pub(crate) fn with_nodes(self, nodes: &[NodeFailure]) -> Self {
+    pub(crate) fn with_failed_nodes(self, nodes: &[NodeFailure]) -> Self {
         self.with_detail("nodes", nodes.iter().map(node_failure_json).collect())
     }
 }
@@ -273,11 +273,11 @@ fn looks_like_shell_code(program: &str) -> bool {
 
 impl From<LockError> for FatalError {
     fn from(mut error: LockError) -> Self {
-        if let LockError::Unavailable { guard_off, .. } = underlying_error(&mut error) {
+        if let LockError::Unavailable { guard_off, .. } = last_error_if_timeout(&mut error) {
             *guard_off = RESTART_GUARD_OFF_FLAG;
         }
         let message = error.to_string();
-        match &*underlying_error(&mut error) {
+        match &*last_error_if_timeout(&mut error) {
             LockError::Contended {
                 resource,
                 retry_after,
@@ -286,7 +286,7 @@ impl From<LockError> for FatalError {
                 ..
             } => {
                 let fatal = if *never_expires {
-                    Self::never_expires(resource)
+                    Self::key_never_expires(resource)
                 } else {
                     Self::contended(message)
                 };
@@ -300,9 +300,11 @@ impl From<LockError> for FatalError {
                 let advice = "if the key is another library's lock, such as Redisson's, wait \
                     until it is released, because a key prefix would break mutual exclusion. If it \
                     is data, use --key-prefix to separate locks from data";
-                Self::unavailable(format!("{message}; {advice}")).with_nodes(nodes)
+                Self::unavailable(format!("{message}; {advice}")).with_failed_nodes(nodes)
             }
-            LockError::Unavailable { nodes, .. } => Self::unavailable(message).with_nodes(nodes),
+            LockError::Unavailable { nodes, .. } => {
+                Self::unavailable(message).with_failed_nodes(nodes)
+            }
             // Blame `--at-least` for a ttl that is too long, because `--ttl` was already checked
             // when the manager was built.
             LockError::InvalidTtl {
@@ -328,9 +330,9 @@ impl From<LockError> for FatalError {
 }
 
 /// Returns the last attempt's error if `error` is a timeout, and otherwise `error` itself.
-pub(crate) fn underlying_error(error: &mut LockError) -> &mut LockError {
+pub(crate) fn last_error_if_timeout(error: &mut LockError) -> &mut LockError {
     match error {
-        LockError::TimedOut { last, .. } => underlying_error(last),
+        LockError::TimedOut { last, .. } => last_error_if_timeout(last),
         other => other,
     }
 }

@@ -16,7 +16,7 @@ pub(crate) async fn preflight(
     options: &options::Preflight,
     output: Output,
 ) -> Result<u8, FatalError> {
-    let redlock = NodeUrls::read(&options.nodes)?.build_observer(&options.nodes)?;
+    let redlock = NodeUrls::read(&options.nodes)?.build_read_only_manager(&options.nodes)?;
     let mut preflight = redlock.preflight().await;
     let locks_some_names = preflight.has_quorum();
     // With a key prefix, count a node as not voting if the Redis user may lock only some names with
@@ -48,7 +48,7 @@ pub(crate) async fn preflight(
         || preflight_json(&preflight),
     )?;
     if quorum {
-        check_strict(options, &preflight)
+        fail_if_strict_and_warned(options, &preflight)
     } else if locks_some_names {
         Err(FatalError::unavailable(
             "no quorum of lock nodes votes on every name",
@@ -60,7 +60,10 @@ pub(crate) async fn preflight(
 
 /// Returns the exit status when a quorum votes: success, unless `--strict` is set and there are
 /// warnings.
-fn check_strict(options: &options::Preflight, preflight: &Preflight) -> Result<u8, FatalError> {
+fn fail_if_strict_and_warned(
+    options: &options::Preflight,
+    preflight: &Preflight,
+) -> Result<u8, FatalError> {
     if !options.strict || preflight.warnings.is_empty() {
         return Ok(OK);
     }

@@ -30,12 +30,12 @@ pub(crate) async fn release(options: &options::Release, output: Output) -> Resul
         )));
     }
     let urls = NodeUrls::read(&options.nodes)?;
-    let redlock = urls.build_observer(&options.nodes)?;
+    let redlock = urls.build_read_only_manager(&options.nodes)?;
     let data = DataVisibility::from_flag(options.include_data);
     let (summary, first) = LockSummary::read(&redlock, resource, data).await?;
     require_quorum(&first)?;
     if matches!(summary, LockSummary::NeverExpires) {
-        return Err(FatalError::never_expires(resource));
+        return Err(FatalError::key_never_expires(resource));
     }
     let handles = urls
         .open_nodes(&options.nodes)?
@@ -74,7 +74,7 @@ impl ForcedRelease<'_> {
         let key = format!("{}{resource}", self.options.nodes.key_prefix);
         let timeout = self.options.nodes.node_timeout;
         for _ in 0..MAX_DELETE_PASSES {
-            let still_locked = self.still_locked();
+            let still_locked = self.deletable_lock_remains_per_node();
             if !still_locked.contains(&true) {
                 return;
             }
@@ -84,7 +84,7 @@ impl ForcedRelease<'_> {
                 .zip(&self.last_inspection.nodes)
                 .zip(still_locked);
             let nodes = nodes.filter_map(|(node, is_locked)| is_locked.then_some(node));
-            join_all(nodes.map(|(node, seen)| node.delete(&key, seen, timeout))).await;
+            join_all(nodes.map(|(node, seen)| node.delete_if_unchanged(&key, seen, timeout))).await;
             if self.nodes.iter().any(NodeRelease::has_failed) {
                 // Some nodes have failed, so they may still have the lock key. Wait one node
                 // timeout before inspecting again, because the holder may be restoring a key that
@@ -98,7 +98,7 @@ impl ForcedRelease<'_> {
 
     /// Returns, for each node, whether it still has a lock that the first inspection saw, and we
     /// can delete the key there.
-    fn still_locked(&self) -> Vec<bool> {
+    fn deletable_lock_remains_per_node(&self) -> Vec<bool> {
         let was_seen = |state: &NodeState| self.nodes.iter().any(|node| node.is_same_lock(state));
         let nodes = self.nodes.iter().zip(&self.last_inspection.nodes);
         nodes
@@ -116,7 +116,7 @@ impl ForcedRelease<'_> {
             )));
         }
         require_quorum(&self.last_inspection)?;
-        if self.still_locked().contains(&true) {
+        if self.deletable_lock_remains_per_node().contains(&true) {
             return Err(FatalError::contended(format!(
                 "the holder of `{resource}` renews it faster than it can be deleted; stop the \
                  holder, or retry from a host that is closer to the nodes"

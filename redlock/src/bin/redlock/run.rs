@@ -33,9 +33,9 @@ use crate::status::{Exit, OK};
 /// from delaying our exit; its key expires after the ttl.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long to wait for the nodes to report their eviction policies.
-const EVICTION_POLICY_TIMEOUT: Duration = Duration::from_secs(1);
+const EVICTION_POLICY_QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often to check for new warnings about the nodes.
-const WARNING_POLL_INTERVAL: Duration = Duration::from_millis(500);
+const NODE_WARNING_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long to wait for standard error to be flushed before starting the command, so that our lines
 /// usually appear before its output.
 const STARTUP_FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
@@ -46,7 +46,7 @@ const EXIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, FatalError> {
     let mut signals = Signals::listen()?;
     stderr::start_thread()
-        .map_err(|error| FatalError::system("failed to start a thread", &error))?;
+        .map_err(|error| FatalError::system_call_failed("failed to start a thread", &error))?;
     let result = lock_and_run(options, &mut signals, output).await;
     let exit = result.unwrap_or_else(|error| Exit::Status(output.print_error(&error)));
     // Flush standard error, but wait only briefly if a signal has asked us to terminate. The lock
@@ -82,11 +82,11 @@ fn build_manager(options: &Run, output: Output) -> Result<Redlock, FatalError> {
     if options.max_hold == Some(Duration::ZERO) {
         return Err(LockError::InvalidMaxHold.into());
     }
-    let grace = JobTiming::of(options).grace_warning(options.nodes.max_ttl_or_default());
+    let grace = JobTiming::of(options).grace_too_long_warning(options.nodes.max_ttl_or_default());
     let warnings = [
         urls.even_count_warning(),
         options.grace.and(grace),
-        late_host_warning(options),
+        late_host_rerun_warning(options),
     ];
     for warning in warnings.iter().flatten() {
         output.warn(warning);
@@ -95,7 +95,7 @@ fn build_manager(options: &Run, output: Output) -> Result<Redlock, FatalError> {
 }
 
 /// Returns a warning if a host that reaches the nodes late could run the job a second time.
-fn late_host_warning(options: &Run) -> Option<String> {
+fn late_host_rerun_warning(options: &Run) -> Option<String> {
     let wait = match options.wait? {
         Wait::TryOnce => return None,
         Wait::For(wait) => wait,
@@ -112,7 +112,7 @@ fn late_host_warning(options: &Run) -> Option<String> {
 }
 
 /// How the wait for the lock has ended.
-enum Acquisition {
+enum LockWaitOutcome {
     Locked(Guard),
     Skipped,
     Interrupted(Signal),
@@ -137,28 +137,31 @@ async fn lock_and_run(
         biased;
         // Cancel the acquisition if a signal arrives. That is safe, because a dropped attempt
         // releases what it has acquired.
-        signal = signals.next_terminating() => Ok(Acquisition::Interrupted(signal)),
+        signal = signals.next_terminating() => Ok(LockWaitOutcome::Interrupted(signal)),
         acquired = acquire(&redlock, &target, options, output) => {
-            acquired.map(|guard| guard.map_or(Acquisition::Skipped, Acquisition::Locked))
+            acquired.map(|guard| guard.map_or(LockWaitOutcome::Skipped, LockWaitOutcome::Locked))
         }
-        never = warn_of_other_holders(&redlock, &mut printed_warnings, output) => match never {},
+        never = keep_warning_of_second_holder_risk(&redlock, &mut printed_warnings, output) => match never {},
     };
-    let was_held = matches!(acquired, Ok(Acquisition::Locked(_)));
+    let was_held = matches!(acquired, Ok(LockWaitOutcome::Locked(_)));
     let result = match acquired {
-        Ok(Acquisition::Locked(guard)) => tokio::select! {
+        Ok(LockWaitOutcome::Locked(guard)) => tokio::select! {
             biased;
-            never = warn_of_other_holders(&redlock, &mut printed_warnings, output) => match never {},
+            never = keep_warning_of_second_holder_risk(&redlock, &mut printed_warnings, output) => match never {},
             result = run_job(guard, &target, options, signals, output) => result,
         },
-        Ok(Acquisition::Skipped) => {
+        Ok(LockWaitOutcome::Skipped) => {
             if options.nodes.json {
                 let held = conflicts::blocking_names(&redlock, &target).await;
                 let resources = options.resources();
-                output.print_event("skipped", json!({ "resources": resources, "held": held }));
+                output.print_event_if_json(
+                    "skipped",
+                    json!({ "resources": resources, "held": held }),
+                );
             }
             Ok(Exit::Status(OK))
         }
-        Ok(Acquisition::Interrupted(signal)) => Ok(Exit::Signal(signal as i32)),
+        Ok(LockWaitOutcome::Interrupted(signal)) => Ok(Exit::Signal(signal as i32)),
         Err(error) => Err(error),
     };
     redlock.close(CLOSE_TIMEOUT).await;
@@ -180,14 +183,14 @@ async fn lock_and_run(
 
 /// Prints a warning whenever a node's Sentinels or cluster reveal a new risk that two clients hold
 /// the lock at once.
-async fn warn_of_other_holders(
+async fn keep_warning_of_second_holder_risk(
     redlock: &Redlock,
     printed: &mut Vec<String>,
     output: Output,
 ) -> Infallible {
     loop {
         print_new_warnings(redlock, printed, output);
-        sleep(WARNING_POLL_INTERVAL).await;
+        sleep(NODE_WARNING_POLL_INTERVAL).await;
     }
 }
 
@@ -212,14 +215,17 @@ async fn warn_of_eviction(
     error: Option<&FatalError>,
     output: Output,
 ) {
-    let consequence = if error.is_some_and(FatalError::is_unplanned_loss) {
+    let consequence = if error.is_some_and(FatalError::is_loss_other_than_max_hold) {
         "the lock may have been evicted"
     } else if options.at_least > options.ttl {
         "a full node may evict the lock before --at-least is over"
     } else {
         return;
     };
-    for warning in redlock.eviction_warnings(EVICTION_POLICY_TIMEOUT).await {
+    for warning in redlock
+        .eviction_warnings(EVICTION_POLICY_QUERY_TIMEOUT)
+        .await
+    {
         output.warn(&format!("{consequence}: {warning}"));
     }
 }
@@ -233,16 +239,19 @@ async fn run_job(
 ) -> Result<Exit, FatalError> {
     let names = target.locked_names(&guard);
     let mut acquired = json!({ "resources": names, "fence": guard.fence().get() });
-    if let Some(slot) = target.slot(&guard) {
+    if let Some(slot) = target.held_slot_number(&guard) {
         acquired["slot"] = json!(slot);
     }
-    output.print_event("acquired", acquired);
+    output.print_event_if_json("acquired", acquired);
     let mut watchdog =
         match Watchdog::start(&options.command, &job_environment(target, &guard)).await {
             Ok(watchdog) => watchdog,
             Err(error) => {
                 guard.abandon();
-                return Err(FatalError::system("failed to start the watchdog", &error));
+                return Err(FatalError::system_call_failed(
+                    "failed to start the watchdog",
+                    &error,
+                ));
             }
         };
     let _ = timeout(
@@ -255,10 +264,10 @@ async fn run_job(
         JobEnd::Exited(exit) => Ok(exit),
         JobEnd::Lost { reason, survivors } => {
             let what = survivors.to_string();
-            Err(FatalError::lost(&names.join(", "), reason, &what))
+            Err(FatalError::lock_lost(&names.join(", "), reason, &what))
         }
     });
-    let exit = if watchdog.may_have_started() {
+    let exit = if watchdog.command_may_have_started() {
         wait_for_lease_on_all_nodes(&guard, signals).await;
         let exit = result?;
         release(guard, &names, exit.status(), output).await?;
@@ -267,7 +276,7 @@ async fn run_job(
         guard.abandon();
         result?
     };
-    output.print_event("released", json!({ "command_status": exit.status() }));
+    output.print_event_if_json("released", json!({ "command_status": exit.status() }));
     Ok(exit)
 }
 
@@ -290,10 +299,13 @@ fn job_environment(target: &LockTarget<'_>, guard: &Guard) -> [(&'static str, Op
             conflicts::RESOURCE_VAR,
             Some(target.locked_names(guard).join("\n")),
         ),
-        (conflicts::OUTER_RESOURCE_VAR, conflicts::outer_names()),
+        (
+            conflicts::OUTER_RESOURCE_VAR,
+            conflicts::names_locked_by_outer_runs(),
+        ),
         (
             "REDLOCK_SLOT",
-            target.slot(guard).map(|slot| slot.to_string()),
+            target.held_slot_number(guard).map(|slot| slot.to_string()),
         ),
     ]
 }
@@ -309,7 +321,7 @@ async fn release(
         Ok(()) => {}
         Err(ReleaseError::Expired(reason)) => {
             let what = format!("the command had already exited with status {status}");
-            let error = FatalError::lost(&names.join(", "), reason, &what);
+            let error = FatalError::lock_lost(&names.join(", "), reason, &what);
             return Err(error.with_detail("command_status", json!(status)));
         }
         Err(error) => output.warn(&format!("failed to release the lock: {error}")),

@@ -29,7 +29,7 @@ impl NodeUrls {
     /// Reads the URLs from `--nodes`, or from `REDLOCK_NODES` if that option is absent.
     pub(crate) fn read(options: &NodeOptions) -> Result<Self, FatalError> {
         let (list, source) = if options.nodes.is_empty() {
-            let text = read_variable(NODES_VAR)?.ok_or_else(|| {
+            let text = read_env_var(NODES_VAR)?.ok_or_else(|| {
                 FatalError::usage(format!(
                     "no lock nodes: set {NODES_VAR}, or pass --nodes; {NODE_URLS_HINT}"
                 ))
@@ -90,7 +90,10 @@ impl NodeUrls {
     }
 
     /// Builds a lock manager that only observes, and so has no effect on other clients.
-    pub(crate) fn build_observer(&self, options: &NodeOptions) -> Result<Redlock, FatalError> {
+    pub(crate) fn build_read_only_manager(
+        &self,
+        options: &NodeOptions,
+    ) -> Result<Redlock, FatalError> {
         self.build_manager(options, Builder::observer)
     }
 
@@ -218,9 +221,9 @@ fn read_pem_file(option: &str, path: &Path) -> Result<Vec<u8>, FatalError> {
 }
 
 /// Fills in `--max-ttl` from `REDLOCK_MAX_TTL`, unless the option was passed.
-pub(crate) fn read_max_ttl(options: &mut NodeOptions) -> Result<(), FatalError> {
+pub(crate) fn fill_max_ttl_from_env(options: &mut NodeOptions) -> Result<(), FatalError> {
     if options.max_ttl.is_none()
-        && let Some(text) = read_variable(MAX_TTL_VAR)?
+        && let Some(text) = read_env_var(MAX_TTL_VAR)?
     {
         let invalid = |why: String| invalid_variable(MAX_TTL_VAR, &text, &why);
         options.max_ttl = Some(parse_time(&text).map_err(invalid)?);
@@ -232,7 +235,7 @@ fn read_restart_guard(options: &NodeOptions) -> Result<RestartGuard, FatalError>
     if let Some(guard) = options.restart_guard {
         return Ok(guard);
     }
-    let Some(text) = read_variable(RESTART_GUARD_VAR)? else {
+    let Some(text) = read_env_var(RESTART_GUARD_VAR)? else {
         return Ok(RestartGuard::MaxTtl);
     };
     parse_restart_guard(&text)
@@ -245,7 +248,7 @@ fn invalid_variable(name: &str, text: &str, why: &str) -> FatalError {
 }
 
 /// Reads an environment variable. Returns `None` if it is unset or empty.
-fn read_variable(name: &str) -> Result<Option<String>, FatalError> {
+fn read_env_var(name: &str) -> Result<Option<String>, FatalError> {
     match env::var(name) {
         Ok(text) => Ok(Some(text).filter(|text| !text.is_empty())),
         Err(VarError::NotPresent) => Ok(None),

@@ -173,5 +173,5 @@ pub(crate) fn require_quorum(inspection: &Inspection) -> Result<(), FatalError> 
         "no quorum of lock nodes responded: {}",
         join_failures(&failures)
     );
-    Err(FatalError::unavailable(message).with_nodes(&failures))
+    Err(FatalError::unavailable(message).with_failed_nodes(&failures))
 }

@@ -13,7 +13,7 @@ const SEPARATOR_HINT: &str = "put `--` before the program: `redlock run NAME -- 
 /// Adds a hint to the `error` that clap returned for `args`, the arguments of this process. If the
 /// user forgets the `--`, clap mistakes the program for a lock name, and the program's options for
 /// ours.
-pub(crate) fn with_advice(mut error: clap::Error, args: &[OsString]) -> clap::Error {
+pub(crate) fn with_separator_hint(mut error: clap::Error, args: &[OsString]) -> clap::Error {
     if args.first().is_none_or(|arg| arg != "run") {
         return error;
     }

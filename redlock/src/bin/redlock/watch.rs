@@ -11,7 +11,7 @@ use crate::settings::NodeUrls;
 use crate::status::OK;
 
 pub(crate) async fn watch(options: &options::Watch) -> Result<u8, FatalError> {
-    let redlock = NodeUrls::read(&options.nodes)?.build_observer(&options.nodes)?;
+    let redlock = NodeUrls::read(&options.nodes)?.build_read_only_manager(&options.nodes)?;
     let resource = options.resource.as_str();
     let mut watch = redlock.watch(resource);
     loop {
@@ -33,7 +33,12 @@ pub(crate) async fn watch(options: &options::Watch) -> Result<u8, FatalError> {
             // Exit with success if the pipe is closed, because its reader, such as `head`, has seen
             // enough.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(OK),
-            Err(error) => return Err(FatalError::system("failed to print the state", &error)),
+            Err(error) => {
+                return Err(FatalError::system_call_failed(
+                    "failed to print the state",
+                    &error,
+                ));
+            }
         }
     }
 }

@@ -1,14 +1,14 @@
 //! Turns the nodes' responses to a failed attempt into an error.
 
-use super::{Acquisition, Attempt, AttemptFailure};
+use super::{Attempt, AttemptContext, AttemptFailure};
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{Reply, Response};
 use crate::protocol::quorum::{VoteOutcome, value_on_quorum};
 use crate::protocol::resource::{READERS_FULL_MARKER, SHARED_LOCK_PREFIX, owner_of};
 use crate::round::RoundSnapshot;
-use crate::round::tie::{MAX_TIE_RETRIES, NewRivals, Tie};
+use crate::round::tie::{MAX_TIE_RETRIES_WITHOUT_WAIT, NewRivals, Tie};
 
-impl Acquisition<'_> {
+impl AttemptContext<'_> {
     /// If `failure` is a tie, compares it with the `earlier` one to find out whether the request is
     /// up against competing attempts or a real holder.
     pub(in crate::lock) fn compare_with_earlier_tie(
@@ -29,7 +29,8 @@ impl Acquisition<'_> {
                 failure.error = LockError::Contended {
                     resource: self.name.to_owned(),
                     // Suggest the pause that would come next if the retries went on.
-                    retry_after: tie.pause(MAX_TIE_RETRIES, &self.shared.nodes.rng),
+                    retry_after: tie
+                        .pause_before_retry(MAX_TIE_RETRIES_WITHOUT_WAIT, &self.shared.nodes.rng),
                     holder: None,
                     has_several_names: self.keys.len() > 1,
                     is_shared: false,
@@ -65,7 +66,7 @@ impl Attempt<'_> {
             }
         });
         let holder = value_on_quorum(holders, snapshot.responses.len());
-        let Acquisition { shared, keys, .. } = self.acquisition;
+        let AttemptContext { shared, keys, .. } = self.acquisition;
         LockError::Contended {
             resource: self.acquisition.name.to_owned(),
             retry_after: held()
@@ -77,7 +78,7 @@ impl Attempt<'_> {
             is_shared: holder == Some(SHARED_LOCK_PREFIX.as_bytes()),
             is_own: holder.is_some_and(|value| shared.holds_lease_with_value(keys, value)),
             is_tie: false,
-            never_expires: snapshot.is_blocked_by_data(),
+            never_expires: snapshot.is_blocked_by_non_expiring_keys(),
             too_many_readers: held().any(|(value, _)| is_full(value)),
         }
     }

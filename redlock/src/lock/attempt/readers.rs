@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Acquisition, AttemptFailure, AttemptPlan};
+use super::{AttemptContext, AttemptFailure, AttemptPlan};
 use crate::error::{Cause, ExtendError, LockError, NodeFailure};
 use crate::lock::guard::Guard;
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::quorum::VoteOutcome;
-use crate::protocol::resource::marks;
+use crate::protocol::resource::waiting_writer_keys;
 use crate::queue::RetryHints;
 use crate::round::{Round, WaitUntil};
 
@@ -23,14 +23,14 @@ pub(super) fn can_share_claim(options: LockOptions) -> bool {
     options.access == Access::Shared && options.at_least.is_zero() && !options.has_own_owner
 }
 
-impl Acquisition<'_> {
+impl AttemptContext<'_> {
     /// Joins the other readers in this process if possible, and otherwise asks the nodes for a new
     /// claim.
     pub(super) async fn attempt_as_reader(
         &self,
         plan: AttemptPlan,
     ) -> Result<Guard, AttemptFailure> {
-        if let Some(guard) = self.join_readers(plan).await? {
+        if let Some(guard) = self.try_join_local_readers(plan).await? {
             return Ok(guard);
         }
         let shared = self.shared;
@@ -44,7 +44,7 @@ impl Acquisition<'_> {
             .become_first_or_wait(self.keys, limit)
             .await;
         if first.is_none()
-            && let Some(guard) = self.join_readers(plan).await?
+            && let Some(guard) = self.try_join_local_readers(plan).await?
         {
             return Ok(guard);
         }
@@ -58,8 +58,11 @@ impl Acquisition<'_> {
     /// Returns a guard that shares this process's claim, provided that a quorum still lists the
     /// claim and no writer is waiting. Fails only if the nodes are too slow, because asking for a
     /// new claim would not help in that case.
-    async fn join_readers(&self, plan: AttemptPlan) -> Result<Option<Guard>, AttemptFailure> {
-        let Some(holder) = self.shared.queue.holder(self.keys) else {
+    async fn try_join_local_readers(
+        &self,
+        plan: AttemptPlan,
+    ) -> Result<Option<Guard>, AttemptFailure> {
+        let Some(holder) = self.shared.queue.local_holder(self.keys) else {
             return Ok(None);
         };
         // A waiting writer sets a key, its mark, that keeps new readers out. If an earlier reader
@@ -86,8 +89,8 @@ impl Acquisition<'_> {
             .await
         {
             Ok(()) if self.finds_no_writer_mark(&marks).await => {
-                guard.admit_readers();
-                guard.mark_taken();
+                guard.record_no_waiting_writer();
+                guard.mark_picked_up();
                 Ok(Some(guard))
             }
             Ok(()) => {
@@ -105,7 +108,7 @@ impl Acquisition<'_> {
 
     fn inspect_writer_marks(&self) -> Arc<Round> {
         let inspect = Request::Inspect {
-            keys: marks(self.keys),
+            keys: waiting_writer_keys(self.keys),
         };
         self.shared.nodes.start_round(|_| Some(inspect.clone()))
     }
@@ -115,7 +118,7 @@ impl Acquisition<'_> {
         let nodes = &self.shared.nodes;
         let limit = nodes.limits.round_timeout(self.options.ttl);
         let snapshot = nodes
-            .wait(round, WaitUntil::Decided, limit, Duration::ZERO)
+            .wait_and_snapshot(round, WaitUntil::Decided, limit, Duration::ZERO)
             .await;
         let is_unmarked = |reply: &Reply| match reply {
             Reply::Keys(states) => states.iter().all(|state| *state == KeyState::Free),

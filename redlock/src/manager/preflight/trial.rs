@@ -19,7 +19,7 @@ use crate::shared::Shared;
 const TRIAL_KEY_TTL: Duration = Duration::from_secs(1);
 /// How many late responses in a row prove that a node is too slow. A single one could be caused by
 /// a pause in the client.
-const MAX_LOCK_ATTEMPTS: usize = 3;
+const MAX_CONSECUTIVE_LATE_RESPONSES: usize = 3;
 /// How many names to try on a server that may own only some of a cluster's slots.
 const SHARD_PROBE_KEY_COUNT: usize = 16;
 /// How many keys to read from a whole cluster, which is enough to reach nearly every shard.
@@ -64,9 +64,9 @@ impl TrialLock<'_> {
             claim: random_claim(shared),
             outcomes: reports.iter().map(first).collect(),
         };
-        trial.detect_single_shards(reports).await;
-        let failed_shards = trial.avoid_failed_shards().await;
-        trial.detect_duplicate_nodes(reports).await;
+        trial.fail_single_shard_nodes(reports).await;
+        let failed_shards = trial.pick_key_on_working_shard().await;
+        trial.fail_duplicate_nodes(reports).await;
         trial.lock_and_release().await;
         trial.find_forbidden_keys().await;
         for (node, failure) in failed_shards {
@@ -83,7 +83,7 @@ impl TrialLock<'_> {
 
     /// Marks a node as failed if it is just one shard of a cluster. The probe always uses the same
     /// names, so that the result does not depend on which slot a random name falls into.
-    async fn detect_single_shards(&mut self, reports: &[InfoResult]) {
+    async fn fail_single_shard_nodes(&mut self, reports: &[InfoResult]) {
         let may_be_shard =
             |report: &InfoResult| matches!(report, Ok(None | Some(NodeInfo { cluster: true, .. })));
         let mut suspects: Vec<_> = reports.iter().map(may_be_shard).collect();
@@ -102,7 +102,7 @@ impl TrialLock<'_> {
 
     /// Reads many keys from each whole cluster, and picks one on a working shard for the trial.
     /// Returns the failures, each with the index of its node.
-    async fn avoid_failed_shards(&mut self) -> Vec<(usize, NodeFailure)> {
+    async fn pick_key_on_working_shard(&mut self) -> Vec<(usize, NodeFailure)> {
         let nodes = &self.shared.nodes;
         let is_cluster = |node| {
             nodes.status(node).hides_restarts && matches!(self.outcomes[node], TrialResult::Locked)
@@ -141,7 +141,7 @@ impl TrialLock<'_> {
 
     /// Marks a node as failed if it is the same server as another node. If every node has a run id,
     /// the connections detect this themselves.
-    async fn detect_duplicate_nodes(&mut self, reports: &[InfoResult]) {
+    async fn fail_duplicate_nodes(&mut self, reports: &[InfoResult]) {
         let works = |node: &usize| matches!(self.outcomes[*node], TrialResult::Locked);
         let suspects: Vec<_> = (0..reports.len()).filter(works).collect();
         let lacks_run_id = |node: &usize| {
@@ -201,7 +201,7 @@ impl TrialLock<'_> {
             token: FencingToken::ZERO,
         };
         let mut written = self.ask_chosen_nodes(&heal, |node| tried[node]).await;
-        for _ in 1..MAX_LOCK_ATTEMPTS {
+        for _ in 1..MAX_CONSECUTIVE_LATE_RESPONSES {
             if written.responses.iter().any(Option::is_none) {
                 let again = self.ask_chosen_nodes(&heal, |node| tried[node]).await;
                 let responses = written.responses.into_iter().zip(again.responses);
@@ -270,7 +270,7 @@ impl TrialLock<'_> {
         let round = nodes.start_round(|node| is_chosen(node).then(|| request.clone()));
         let limit = nodes.limits.node_timeout;
         nodes
-            .wait(&round, WaitUntil::Complete, limit, Duration::ZERO)
+            .wait_and_snapshot(&round, WaitUntil::Complete, limit, Duration::ZERO)
             .await
     }
 }
@@ -292,10 +292,10 @@ async fn find_duplicate_nodes(
         let claim_of = |node| claims.iter().find(|(suspect, _)| *suspect == node);
         let round = nodes.start_round(|node| Some(request(&claim_of(node)?.1)));
         let limit = nodes.limits.node_timeout;
-        let waiting = nodes.wait(&round, WaitUntil::Complete, limit, Duration::ZERO);
+        let waiting = nodes.wait_and_snapshot(&round, WaitUntil::Complete, limit, Duration::ZERO);
         waiting.await.responses
     };
-    ask(&|claim| Request::mark(claim, ttl)).await;
+    ask(&|claim| Request::set_keys_without_lease(claim, ttl)).await;
     let states = ask(&|claim| Request::Inspect {
         keys: Arc::clone(claim.keys()),
     })
@@ -327,7 +327,10 @@ async fn find_duplicate_nodes(
 }
 
 fn random_claim(shared: &Shared) -> Arc<Claim> {
-    let key = new_lock_value(&trial_key_prefix(shared), shared.nodes.rng.bytes());
+    let key = new_lock_value(
+        &trial_key_prefix(shared),
+        shared.nodes.rng.lock_value_bytes(),
+    );
     shared.new_claim(&Arc::from([key]), Access::Exclusive, None)
 }
 

@@ -10,16 +10,16 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::spares::Spares;
+use super::spares::SpareConnections;
 use super::transport::ReadyConnection;
-use super::{Progress, Session, Transport};
+use super::{ConnectProgress, Session, Transport};
 use crate::error::{Cause, NodeError};
 
 /// How long an attempt to connect may take before it counts as failed, unless the node timeout is
 /// longer.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an attempt may keep running after it has timed out.
-const SLOW_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(60);
+const TIMED_OUT_ATTEMPT_GRACE_PERIOD: Duration = Duration::from_secs(60);
 
 /// The attempts to connect to one node.
 pub(super) struct ConnectAttempts<S> {
@@ -42,23 +42,27 @@ impl<S: Session + 'static> ConnectAttempts<S> {
     /// is up after `limit`, the error names the slowest step.
     pub(super) async fn connect(
         &mut self,
-        spares: &mut Spares<S>,
+        spares: &mut SpareConnections<S>,
         limit: Duration,
         max_ttl: Option<Duration>,
     ) -> Result<ReadyConnection<S>, NodeError> {
-        let progress = Progress::new();
+        let progress = ConnectProgress::new();
         let transport = Arc::clone(&self.transport);
-        let mut attempt = Box::pin(transport.open(progress.clone(), max_ttl));
+        let mut attempt = Box::pin(transport.open_and_handshake(progress.clone(), max_ttl));
         let in_time = tokio::select! {
             biased;
-            connected = spares.take() => Ok(Ok(connected)),
+            connected = spares.wait_and_take() => Ok(Ok(connected)),
             Some(Ok(Some(connected))) = self.slow.join_next() => return Ok(connected),
             in_time = timeout(limit, &mut attempt) => in_time,
         };
         let Ok(result) = in_time else {
             if self.slow.is_empty() {
-                let continued =
-                    async move { timeout(SLOW_ATTEMPT_TIMEOUT, attempt).await.ok()?.ok() };
+                let continued = async move {
+                    timeout(TIMED_OUT_ATTEMPT_GRACE_PERIOD, attempt)
+                        .await
+                        .ok()?
+                        .ok()
+                };
                 self.slow.spawn(continued);
             }
             let detail = format!(

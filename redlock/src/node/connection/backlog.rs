@@ -7,10 +7,10 @@ use crate::node::Request;
 
 /// The maximum number of requests waiting for one node, so that a hung node cannot exhaust the
 /// client's memory.
-const MAX_REQUESTS: usize = 16 * 1024;
+const MAX_PENDING_REQUESTS: usize = 16 * 1024;
 /// The maximum number of waiting renewals. They are counted separately, so that a flood of new lock
 /// requests cannot cost existing leases.
-const MAX_RENEWALS: usize = 8 * 1024;
+const MAX_PENDING_RENEWALS: usize = 8 * 1024;
 /// The maximum number of rejected releases kept for a retry. Any further keys are left to expire
 /// with their ttl.
 const MAX_POSTPONED_RELEASES: usize = 16 * 1024;
@@ -38,8 +38,8 @@ pub(super) struct Slot(Arc<AtomicUsize>);
 impl Backlog {
     pub(super) fn new() -> Self {
         Self {
-            requests: Slots::new(MAX_REQUESTS),
-            renewals: Slots::new(MAX_RENEWALS),
+            requests: Slots::new(MAX_PENDING_REQUESTS),
+            renewals: Slots::new(MAX_PENDING_RENEWALS),
             releases: Slots::new(usize::MAX),
             postponed: Slots::new(MAX_POSTPONED_RELEASES),
         }
@@ -55,7 +55,7 @@ impl Backlog {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.requests.taken() + self.renewals.taken() + self.releases.taken()
+        self.requests.taken_count() + self.renewals.taken_count() + self.releases.taken_count()
     }
 
     #[cfg(any(test, feature = "sim"))]
@@ -71,7 +71,7 @@ impl Slots {
     }
 
     /// Takes a slot, or returns `None` if all are taken.
-    pub(super) fn take(&self) -> Option<Slot> {
+    pub(super) fn try_take(&self) -> Option<Slot> {
         let one_more = |taken| (taken < self.capacity).then(|| taken + 1);
         self.taken
             .fetch_update(Ordering::AcqRel, Ordering::Acquire, one_more)
@@ -79,7 +79,7 @@ impl Slots {
         Some(Slot(Arc::clone(&self.taken)))
     }
 
-    pub(super) fn taken(&self) -> usize {
+    pub(super) fn taken_count(&self) -> usize {
         self.taken.load(Ordering::Acquire)
     }
 }

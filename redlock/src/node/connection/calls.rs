@@ -9,12 +9,12 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::time::{Instant, timeout};
 
 use super::lanes::Lane;
-use super::{Call, CallError, Pending};
+use super::{Call, CallError, PendingRequest};
 use crate::error::{Cause, NodeError};
 
 /// A call that has been sent and is waiting for its response.
 pub(super) struct InFlightCall {
-    pub(super) requests: Vec<Pending>,
+    pub(super) requests: Vec<PendingRequest>,
     pub(super) sent_at: Instant,
     /// The lane of a call to a cluster.
     pub(super) lane: Option<Lane>,
@@ -73,7 +73,7 @@ impl<A: Send + 'static> InFlightCalls<A> {
         self.open.values()
     }
 
-    pub(super) fn add(&mut self, requests: Vec<Pending>, lane: Option<Lane>, call: Call<A>) {
+    pub(super) fn add(&mut self, requests: Vec<PendingRequest>, lane: Option<Lane>, call: Call<A>) {
         self.last_number += 1;
         let number = self.last_number;
         let sent = InFlightCall {
@@ -84,7 +84,7 @@ impl<A: Send + 'static> InFlightCalls<A> {
         };
         self.open.insert(number, sent);
         match &mut self.responses {
-            ResponseQueue::InOrder(responses) => responses.push_back(poll_once(call)),
+            ResponseQueue::InOrder(responses) => responses.push_back(poll_once_to_send(call)),
             ResponseQueue::AnyOrder { responses, limit } => {
                 let responding = with_timeout(*limit, call);
                 responses.push(Box::pin(async move { (number, responding.await) }));
@@ -115,7 +115,7 @@ impl<A: Send + 'static> InFlightCalls<A> {
 
     /// Takes the call that was [put back](Self::put_back). This only works if the server responds
     /// in order.
-    pub(super) fn take_back(&mut self) -> Result<InFlightCall, NodeError> {
+    pub(super) fn take_put_back_call(&mut self) -> Result<InFlightCall, NodeError> {
         let lost = || NodeError::new(Cause::Protocol, "the client lost track of a call in flight");
         self.take_oldest().ok_or_else(lost)
     }
@@ -125,13 +125,13 @@ impl<A: Send + 'static> InFlightCalls<A> {
     }
 
     /// Returns the requests of all calls in flight, oldest first.
-    pub(super) fn into_requests(self) -> impl Iterator<Item = Pending> {
+    pub(super) fn into_requests(self) -> impl Iterator<Item = PendingRequest> {
         self.open.into_values().flat_map(|call| call.requests)
     }
 }
 
 /// Polls `call` once, so that it is sent now and not only when the calls in flight are next polled.
-fn poll_once<A: Send + 'static>(mut call: Call<A>) -> Call<A> {
+fn poll_once_to_send<A: Send + 'static>(mut call: Call<A>) -> Call<A> {
     match (&mut call).now_or_never() {
         Some(response) => Box::pin(std::future::ready(response)),
         None => call,

@@ -16,7 +16,7 @@ use super::calls::{InFlightCall, InFlightCalls};
 use super::inbox::Inbox;
 use super::lanes::{Lane, Lanes};
 use super::replay::Replay;
-use super::{Call, Notice, Pending, Session, SharedState};
+use super::{Call, Notice, PendingRequest, Session, SharedState};
 use crate::error::{Cause, NodeError};
 use crate::metrics;
 use crate::node::primary::Primary;
@@ -81,7 +81,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             watched_lane: None,
             last_response: now,
             round_trip: None,
-            next_info: now + time_until_info(state),
+            next_info: now + time_until_next_info(state),
             replay: Replay::default(),
             postponed: PostponedReleases::new(),
             floor_rechecked_at: None,
@@ -99,19 +99,19 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         self.sync_subscriptions();
         loop {
             if self.in_flight.is_empty() {
-                if self.replay.is_due() {
+                if self.replay.needs_script_reload() {
                     self.reload_script().await?;
                 }
-                if self.inbox.is_done() && self.postponed.is_empty() {
+                if self.inbox.is_closed_and_empty() && self.postponed.is_empty() {
                     return Ok(());
                 }
             }
-            let has_room = self.has_room();
+            let has_room = self.may_send_another_call();
             tokio::select! {
                 biased;
                 Some((call, response)) = self.in_flight.next() => {
-                    let call = self.keep_server_busy(call).await?;
-                    let confirmed = self.await_confirmation(call, response).await;
+                    let call = self.send_next_call_early(call).await?;
+                    let confirmed = self.await_primary_confirmation(call, response).await;
                     let (call, response) = confirmed.inspect_err(|_| self.session.discard_undelivered())?;
                     self.handle_response(call, response)?;
                 }
@@ -120,12 +120,12 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                     return Err(error);
                 }
                 notice = self.session.next_notice() => self.notify_subscribers(&notice?),
-                () = &mut check => check.as_mut().reset(self.run_periodic_checks()?),
+                () = &mut check => check.as_mut().reset(self.check_silence_and_send_info()?),
                 releases = self.postponed.wait_until_due(), if !self.postponed.is_empty() => {
                     self.inbox.retry(releases);
                 }
                 () = self.state.resubscribe.notified() => self.sync_subscriptions(),
-                pending = self.inbox.next(), if has_room && !self.inbox.is_done() => {
+                pending = self.inbox.next(), if has_room && !self.inbox.is_closed_and_empty() => {
                     self.early_calls = 0;
                     let first = self.yield_for_batch(pending).await;
                     self.send_batch(first);
@@ -135,8 +135,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     }
 
     /// Whether another call may be sent now.
-    fn has_room(&self) -> bool {
-        !self.replay.is_due()
+    fn may_send_another_call(&self) -> bool {
+        !self.replay.needs_script_reload()
             && self.in_flight.len() < self.session.limits().calls
             && !self.server_has_enough_work()
     }
@@ -144,15 +144,15 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     /// Abandons this connection because it is silent while the node responds on another one.
     /// Returns the same kind of error as a closed connection, so that the requests in flight are
     /// sent again.
-    pub(super) fn abandon(&mut self) -> NodeError {
+    pub(super) fn abandon_silent_connection(&mut self) -> NodeError {
         self.session.discard_undelivered();
         NodeError::new(Cause::Refused, "the connection has stopped responding")
     }
 
     /// Closes the connection. Returns the requests that will get no response, oldest first.
-    pub(super) fn into_requests(mut self) -> Vec<Pending> {
+    pub(super) fn into_requests(mut self) -> Vec<PendingRequest> {
         let mut requests = self.postponed.into_requests();
-        requests.extend(self.replay.finish());
+        requests.extend(self.replay.finish_and_take_requests());
         requests.extend(self.in_flight.into_requests());
         requests.extend(self.lanes.into_requests());
         requests
@@ -160,7 +160,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
 
     /// Fails if the connection has been silent for too long, and sends `INFO` if it is due. Returns
     /// when to check again.
-    fn run_periodic_checks(&mut self) -> Result<Instant, NodeError> {
+    fn check_silence_and_send_info(&mut self) -> Result<Instant, NodeError> {
         let now = Instant::now();
         let silence = self.state.at_least_node_timeout(SILENCE_TIMEOUT);
         if self
@@ -182,12 +182,13 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                 // The Redis user lacked a permission at the last check, and an operator may have
                 // granted it since. An empty replay reloads the lock script, which checks the
                 // permissions again.
-                self.replay.add([]);
+                self.replay.queue_after_reload([]);
             }
             drop(known);
-            let info = Pending::internal(Request::Info { max_ttl }, &self.state.backlog);
+            let info =
+                PendingRequest::without_caller(Request::Info { max_ttl }, &self.state.backlog);
             self.send_call(vec![info]);
-            self.next_info = now + time_until_info(self.state);
+            self.next_info = now + time_until_next_info(self.state);
         }
         Ok(self
             .next_info
@@ -205,7 +206,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     ///
     /// This only yields to the runtime once, and never waits for a response. An idle connection
     /// does not yield at all.
-    async fn yield_for_batch(&mut self, first: Option<Pending>) -> Option<Pending> {
+    async fn yield_for_batch(&mut self, first: Option<PendingRequest>) -> Option<PendingRequest> {
         if self.in_flight.is_empty() || self.state.is_cluster || self.state.known.lock().has_slots {
             return first;
         }
@@ -218,13 +219,13 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
 
     /// Sends `next` and all other ready requests as one call, up to the maximum number of lock keys
     /// per call.
-    fn send_batch(&mut self, mut next: Option<Pending>) {
+    fn send_batch(&mut self, mut next: Option<PendingRequest>) {
         let max_keys = self.session.limits().keys;
         if self.state.is_cluster {
             return self.send_in_lanes(next, max_keys);
         }
         let has_slots = self.state.known.lock().has_slots;
-        let max_keys = match self.requests_per_call() {
+        let max_keys = match self.requests_per_overlapping_call() {
             Some(share) => share.min(max_keys),
             None if has_slots => 1,
             None => max_keys,
@@ -242,7 +243,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                 // Send `INFO` in a call of its own, because it is a Redis command and not an
                 // operation of the lock script.
                 Request::Info { .. } => self.send_call(vec![pending]),
-                _ => requests.extend(self.admit(pending)),
+                _ => requests.extend(self.filter_sendable(pending)),
             }
             next = if keys < max_keys && !needs_own_call {
                 self.inbox.try_next()
@@ -260,16 +261,16 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
 
     /// Returns `pending` if it may be sent. Otherwise the request is rejected because the node is
     /// not eligible, or dropped because it is an expired release or its caller has withdrawn it.
-    fn admit(&mut self, pending: Pending) -> Option<Pending> {
+    fn filter_sendable(&mut self, pending: PendingRequest) -> Option<PendingRequest> {
         let mut pending = pending
             .unless_withdrawn()
-            .filter(|pending| !pending.is_expired())?;
+            .filter(|pending| !pending.is_expired_release())?;
         let rejection = self
             .state
             .known
             .lock()
             .eligibility
-            .rejection(&self.state.name, &pending.request);
+            .rejection_for_request(&self.state.name, &pending.request);
         let Some(rejection) = rejection else {
             return Some(pending);
         };
@@ -277,30 +278,35 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         None
     }
 
-    fn send_call(&mut self, requests: Vec<Pending>) {
-        let time = self.state.known.lock().eligibility.time_for_mark();
+    fn send_call(&mut self, requests: Vec<PendingRequest>) {
+        let time = self
+            .state
+            .known
+            .lock()
+            .eligibility
+            .time_for_high_water_mark();
         let call = self.session.call(&requests, time);
         self.track_call(requests, call);
     }
 
-    fn track_call(&mut self, requests: Vec<Pending>, call: Call<S::RawResponse>) {
+    fn track_call(&mut self, requests: Vec<PendingRequest>, call: Call<S::RawResponse>) {
         if self.in_flight.is_empty() && !self.state.is_cluster {
-            self.expect_response(Instant::now());
+            self.start_silence_timer(Instant::now());
         }
         self.in_flight.add(requests, None, call);
     }
 
     /// Notes that the node owes a response from `now` on.
-    fn expect_response(&mut self, now: Instant) {
+    fn start_silence_timer(&mut self, now: Instant) {
         self.last_response = now;
-        self.state.stall.start(now + self.usual_round_trip());
+        self.state.stall.start(now + self.fastest_round_trip());
     }
 
     /// Returns the fastest response time so far. Until the first response arrives, this is the
     /// duration of the handshake.
-    fn usual_round_trip(&self) -> Duration {
+    fn fastest_round_trip(&self) -> Duration {
         self.round_trip
-            .unwrap_or_else(|| self.state.response_time())
+            .unwrap_or_else(|| self.state.latest_response_time())
     }
 
     fn note_response_time(&mut self, time: Duration) {
@@ -318,7 +324,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         if self.in_flight.is_empty() {
             self.state.stall.end();
         } else {
-            self.expect_response(now);
+            self.start_silence_timer(now);
         }
     }
 
@@ -338,7 +344,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     async fn reload_script(&mut self) -> Result<(), NodeError> {
         self.replay.count_reload()?;
         self.handshake().await?;
-        self.inbox.put_back(self.replay.finish());
+        self.inbox.put_back(self.replay.finish_and_take_requests());
         Ok(())
     }
 
@@ -346,7 +352,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     async fn handshake(&mut self) -> Result<(), NodeError> {
         let silent = |_| NodeError::new(Cause::Timeout, "timed out while loading the lock script");
         let limit = self.state.at_least_node_timeout(CONNECT_TIMEOUT);
-        self.expect_response(Instant::now());
+        self.start_silence_timer(Instant::now());
         timeout(limit, self.state.handshake(&mut self.session))
             .await
             .map_err(silent)??;
@@ -368,7 +374,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
 /// their keys have expired. The connection stays open meanwhile, because the node may apply other
 /// requests.
 struct PostponedReleases {
-    releases: Vec<Pending>,
+    releases: Vec<PendingRequest>,
     pause: Pin<Box<Sleep>>,
 }
 
@@ -380,7 +386,7 @@ impl PostponedReleases {
         }
     }
 
-    fn add(&mut self, release: Pending) {
+    fn add(&mut self, release: PendingRequest) {
         if self.releases.is_empty() {
             self.pause
                 .as_mut()
@@ -394,17 +400,17 @@ impl PostponedReleases {
     }
 
     /// Waits for the end of the pause, and returns all releases. Cancel-safe.
-    async fn wait_until_due(&mut self) -> Vec<Pending> {
+    async fn wait_until_due(&mut self) -> Vec<PendingRequest> {
         self.pause.as_mut().await;
         std::mem::take(&mut self.releases)
     }
 
-    fn into_requests(self) -> Vec<Pending> {
+    fn into_requests(self) -> Vec<PendingRequest> {
         self.releases
     }
 }
 
-fn time_until_info(state: &SharedState) -> Duration {
+fn time_until_next_info(state: &SharedState) -> Duration {
     let remaining = state.known.lock().eligibility.restart_guard_remaining();
     remaining.map_or(INFO_INTERVAL, |left| {
         left.clamp(MIN_INFO_INTERVAL, INFO_INTERVAL)

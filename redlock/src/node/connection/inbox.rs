@@ -5,7 +5,7 @@ use std::pin::pin;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::Pending;
+use super::PendingRequest;
 use crate::error::NodeError;
 
 /// The maximum number of releases kept for an unreachable node. Any further keys are left to expire
@@ -14,20 +14,20 @@ const MAX_UNDELIVERED_RELEASES: usize = 16 * 1024;
 
 /// The requests to one node, in order.
 pub(super) struct Inbox {
-    requests: UnboundedReceiver<Pending>,
+    requests: UnboundedReceiver<PendingRequest>,
     /// Requests that have left the channel but still need to be sent or resent. They go ahead of
     /// those in the channel.
-    first: VecDeque<Pending>,
+    first: VecDeque<PendingRequest>,
 }
 
 impl Inbox {
-    pub(super) fn new(requests: UnboundedReceiver<Pending>) -> Self {
+    pub(super) fn new(requests: UnboundedReceiver<PendingRequest>) -> Self {
         let first = VecDeque::new();
         Self { requests, first }
     }
 
     /// Whether the inbox is empty and will stay empty, because every handle has been dropped.
-    pub(super) fn is_done(&self) -> bool {
+    pub(super) fn is_closed_and_empty(&self) -> bool {
         self.first.is_empty() && self.requests.is_closed() && self.requests.is_empty()
     }
 
@@ -37,7 +37,7 @@ impl Inbox {
     }
 
     /// Waits for the next request. `None` when every handle is dropped. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Option<Pending> {
+    pub(super) async fn next(&mut self) -> Option<PendingRequest> {
         match self.first.pop_front() {
             None => self.requests.recv().await,
             first => first,
@@ -45,7 +45,7 @@ impl Inbox {
     }
 
     /// Returns the next request that is ready, without waiting.
-    pub(super) fn try_next(&mut self) -> Option<Pending> {
+    pub(super) fn try_next(&mut self) -> Option<PendingRequest> {
         self.first
             .pop_front()
             .or_else(|| self.requests.try_recv().ok())
@@ -54,7 +54,7 @@ impl Inbox {
     /// Puts `requests` before all others, in their order.
     pub(super) fn put_back(
         &mut self,
-        requests: impl IntoIterator<Item = Pending, IntoIter: DoubleEndedIterator>,
+        requests: impl IntoIterator<Item = PendingRequest, IntoIter: DoubleEndedIterator>,
     ) {
         for pending in requests.into_iter().rev() {
             self.first.push_front(pending);
@@ -62,22 +62,22 @@ impl Inbox {
     }
 
     /// Queues `requests` for another try, behind the other retries and before all new requests.
-    pub(super) fn retry(&mut self, requests: impl IntoIterator<Item = Pending>) {
+    pub(super) fn retry(&mut self, requests: impl IntoIterator<Item = PendingRequest>) {
         self.first.extend(requests);
     }
 
     /// Takes the requests that were put back or wait for another try, oldest first.
-    pub(super) fn take_retries(&mut self) -> VecDeque<Pending> {
+    pub(super) fn take_retries(&mut self) -> VecDeque<PendingRequest> {
         std::mem::take(&mut self.first)
     }
 
     /// Drops the undelivered releases whose keys have expired.
-    pub(super) fn drop_expired(&mut self) {
-        self.first.retain(|release| !release.is_expired());
+    pub(super) fn drop_expired_releases(&mut self) {
+        self.first.retain(|release| !release.is_expired_release());
     }
 
     /// Keeps an undelivered release for the next connection.
-    pub(super) fn keep_release(&mut self, release: Option<Pending>) {
+    pub(super) fn keep_undelivered_release(&mut self, release: Option<PendingRequest>) {
         if self.first.len() < MAX_UNDELIVERED_RELEASES {
             self.first.extend(release);
         }
@@ -85,7 +85,7 @@ impl Inbox {
 
     /// Rejects incoming requests with `outage` until the future `until` completes. Releases are
     /// also kept for the next connection.
-    pub(super) async fn reject_during<O>(
+    pub(super) async fn reject_requests_until<O>(
         &mut self,
         outage: &NodeError,
         until: impl Future<Output = O>,
@@ -95,7 +95,7 @@ impl Inbox {
             tokio::select! {
                 biased;
                 output = &mut until => return output,
-                Some(pending) = self.requests.recv() => self.keep_release(pending.fail(outage)),
+                Some(pending) = self.requests.recv() => self.keep_undelivered_release(pending.fail_and_keep_if_release(outage)),
             }
         }
     }

@@ -7,7 +7,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-use super::Pending;
+use super::PendingRequest;
 use crate::protocol::fencing::hash_tag;
 
 /// The hash tag of a key, or the whole key if it has no tag.
@@ -16,12 +16,12 @@ pub(super) type Lane = Arc<str>;
 /// The lanes that have a call in flight, each with the requests that wait behind that call.
 #[derive(Default)]
 pub(super) struct Lanes {
-    busy: HashMap<Lane, VecDeque<Pending>>,
+    busy: HashMap<Lane, VecDeque<PendingRequest>>,
 }
 
 impl Lanes {
     /// Adds `pending` to the end of its lane. Returns the lane if it has no call in flight.
-    pub(super) fn enqueue(&mut self, pending: Pending) -> Option<Lane> {
+    pub(super) fn enqueue(&mut self, pending: PendingRequest) -> Option<Lane> {
         let key = pending.request.lock_keys().first();
         let tag = key.map_or("", |key| hash_tag(key).unwrap_or(key));
         if let Some(waiting) = self.busy.get_mut(tag) {
@@ -35,7 +35,11 @@ impl Lanes {
 
     /// Takes the requests for the next call of `lane`, with about `max_keys` lock keys. If no
     /// request is waiting, removes the lane and returns `None`.
-    pub(super) fn next_call(&mut self, lane: &Lane, max_keys: usize) -> Option<Vec<Pending>> {
+    pub(super) fn take_next_batch(
+        &mut self,
+        lane: &Lane,
+        max_keys: usize,
+    ) -> Option<Vec<PendingRequest>> {
         let waiting = self.busy.get_mut(lane)?;
         if waiting.is_empty() {
             self.busy.remove(lane);
@@ -51,7 +55,7 @@ impl Lanes {
     }
 
     /// Puts `requests` back at the front of `lane`. Each of them gets a call of its own.
-    pub(super) fn retry_singly(&mut self, lane: &Lane, requests: Vec<Pending>) {
+    pub(super) fn retry_singly(&mut self, lane: &Lane, requests: Vec<PendingRequest>) {
         let waiting = self.busy.entry(Arc::clone(lane)).or_default();
         for mut pending in requests.into_iter().rev() {
             pending.needs_own_call = true;
@@ -60,11 +64,11 @@ impl Lanes {
     }
 
     /// Forgets `lane`, and returns its waiting requests.
-    pub(super) fn close(&mut self, lane: &Lane) -> VecDeque<Pending> {
+    pub(super) fn close(&mut self, lane: &Lane) -> VecDeque<PendingRequest> {
         self.busy.remove(lane).unwrap_or_default()
     }
 
-    pub(super) fn into_requests(self) -> impl Iterator<Item = Pending> {
+    pub(super) fn into_requests(self) -> impl Iterator<Item = PendingRequest> {
         self.busy.into_values().flatten()
     }
 }

@@ -9,17 +9,17 @@ use super::backlog::{Backlog, Slot};
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::{Request, Responder, Response};
-use crate::protocol::resource::shorten;
+use crate::protocol::resource::truncate_for_message;
 
 /// A request that is still waiting for its response.
-pub(crate) struct Pending {
+pub(crate) struct PendingRequest {
     pub(crate) request: Request,
     /// `None` if no caller is waiting. That is the case for the worker's own requests, and for
     /// releases that are retried after an error.
     responder: Option<Responder>,
     /// For a failed release, the time by which its keys will have expired.
     expires: Option<Instant>,
-    purpose: Purpose,
+    purpose: SendReason,
     /// Whether the request needs a call of its own, because a call that it shared was rejected.
     pub(super) needs_own_call: bool,
     /// Counts the request in the backlog. The worker's own requests are sent even if no slot is
@@ -31,7 +31,7 @@ pub(crate) struct Pending {
 
 /// Why a request is sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Purpose {
+enum SendReason {
     First,
     /// The request was sent before, without a usable response.
     Retry,
@@ -39,15 +39,15 @@ enum Purpose {
     Undo,
 }
 
-impl Pending {
+impl PendingRequest {
     /// Creates a request whose caller is waiting for the response.
     pub(super) fn new(request: Request, responder: Responder, slot: Slot) -> Self {
         Self::from_parts(request, Some(responder), Some(slot))
     }
 
     /// Creates a request that the worker itself makes, so no caller is waiting for it.
-    pub(super) fn internal(request: Request, backlog: &Backlog) -> Self {
-        let slot = backlog.slots(&request).take();
+    pub(super) fn without_caller(request: Request, backlog: &Backlog) -> Self {
+        let slot = backlog.slots(&request).try_take();
         Self::from_parts(request, None, slot)
     }
 
@@ -56,7 +56,7 @@ impl Pending {
             request,
             responder,
             expires: None,
-            purpose: Purpose::First,
+            purpose: SendReason::First,
             needs_own_call: false,
             _slot: slot,
             postponed: None,
@@ -65,7 +65,7 @@ impl Pending {
 
     /// Whether the request was sent before, without a usable response.
     pub(crate) fn is_retry(&self) -> bool {
-        self.purpose == Purpose::Retry
+        self.purpose == SendReason::Retry
     }
 
     /// Responds to the caller, if one still waits.
@@ -82,7 +82,11 @@ impl Pending {
     /// Returns the request, unless its caller has withdrawn it. In that case the response tells the
     /// caller whether the node may have got the request over an earlier connection.
     pub(super) fn unless_withdrawn(mut self) -> Option<Self> {
-        if self.responder.as_ref().is_none_or(Responder::is_needed) {
+        if self
+            .responder
+            .as_ref()
+            .is_none_or(Responder::is_request_still_needed)
+        {
             return Some(self);
         }
         let error = NodeError::new(Cause::Timeout, "the request was withdrawn");
@@ -92,36 +96,36 @@ impl Pending {
 
     /// Responds to the caller with `error`. Returns the request if it is a release whose keys have
     /// not expired yet, because that must be sent again.
-    pub(super) fn fail(mut self, error: &NodeError) -> Option<Self> {
-        self.respond(Err(self.with_key_advice(error)));
+    pub(super) fn fail_and_keep_if_release(mut self, error: &NodeError) -> Option<Self> {
+        self.respond(Err(self.with_forbidden_key_advice(error)));
         self.mark_as_retry();
         let Request::Release { ttl, .. } = self.request else {
             return None;
         };
         self.expires.get_or_insert_with(|| Instant::now() + ttl);
-        (!self.is_expired()).then_some(self)
+        (!self.is_expired_release()).then_some(self)
     }
 
     fn mark_as_retry(&mut self) {
-        if self.purpose == Purpose::First {
-            self.purpose = Purpose::Retry;
+        if self.purpose == SendReason::First {
+            self.purpose = SendReason::Retry;
         }
     }
 
     /// Counts a release as rejected. Returns it if it may be sent again behind later requests.
-    pub(super) fn postpone(mut self, backlog: &Backlog) -> Option<Self> {
-        if self.purpose == Purpose::Undo && !planted("undo-postponed") {
+    pub(super) fn try_postpone_release(mut self, backlog: &Backlog) -> Option<Self> {
+        if self.purpose == SendReason::Undo && !planted("undo-postponed") {
             return None;
         }
         if self.postponed.is_none() {
-            self.postponed = Some(backlog.postponed.take()?);
+            self.postponed = Some(backlog.postponed.try_take()?);
         }
         Some(self)
     }
 
     /// Adds the request's keys to `error` if the user may not access one of them, because most
     /// servers do not say which key is forbidden.
-    fn with_key_advice(&self, error: &NodeError) -> NodeError {
+    fn with_forbidden_key_advice(&self, error: &NodeError) -> NodeError {
         let key = self.request.lock_keys().first();
         let Some(key) = key.filter(|_| error.kind() == FailureKind::ForbiddenKey) else {
             return error.clone();
@@ -129,15 +133,19 @@ impl Pending {
         let claim = self.request.claim();
         let counter = claim.and_then(|claim| claim.counters().first());
         let keys = match counter {
-            Some(counter) => format!("keys `{}` and `{}`", shorten(key), shorten(counter)),
-            None => format!("key `{}`", shorten(key)),
+            Some(counter) => format!(
+                "keys `{}` and `{}`",
+                truncate_for_message(key),
+                truncate_for_message(counter)
+            ),
+            None => format!("key `{}`", truncate_for_message(key)),
         };
         let advice = format!("the user needs the {keys}: allow the lock names and `~redlock:*`");
         error.clone().with_advice(&advice)
     }
 
     /// Whether `value` is the value of the request's own claim.
-    pub(super) fn has_value(&self, value: &[u8]) -> bool {
+    pub(super) fn has_claim_value(&self, value: &[u8]) -> bool {
         let claim = self.request.claim();
         claim.is_some_and(|claim| claim.value().as_bytes() == value)
     }
@@ -169,14 +177,14 @@ impl Pending {
             _ => None,
         };
         let undo = release.map(|release| Self {
-            purpose: Purpose::Undo,
-            ..Self::internal(release, backlog)
+            purpose: SendReason::Undo,
+            ..Self::without_caller(release, backlog)
         });
         undo.into_iter().chain([self])
     }
 
     /// Whether this is a release whose keys have expired.
-    pub(super) fn is_expired(&self) -> bool {
+    pub(super) fn is_expired_release(&self) -> bool {
         self.expires
             .is_some_and(|expires| expires <= Instant::now())
     }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 /// A step of connecting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum ConnectStep {
     /// The caller's function finds the server.
     Factory,
     /// The node asks the URL's hosts for the shards or the primary, and connects to those.
@@ -29,31 +29,31 @@ pub(crate) enum Step {
 
 /// Records the steps of one attempt. Clones share the record.
 #[derive(Clone)]
-pub(crate) struct Progress(Arc<Mutex<StepTimes>>);
+pub(crate) struct ConnectProgress(Arc<Mutex<StepTimes>>);
 
 struct StepTimes {
-    current: Step,
+    current: ConnectStep,
     since: Instant,
     /// The slowest step that has finished. It took `longest`.
-    slowest: Step,
+    slowest: ConnectStep,
     longest: Duration,
     /// What the current step is waiting for, if known.
     explanation: Option<String>,
 }
 
-impl Progress {
+impl ConnectProgress {
     pub(crate) fn new() -> Self {
         Self(Arc::new(Mutex::new(StepTimes {
-            current: Step::Socket,
+            current: ConnectStep::Socket,
             since: Instant::now(),
-            slowest: Step::Socket,
+            slowest: ConnectStep::Socket,
             longest: Duration::ZERO,
             explanation: None,
         })))
     }
 
     /// Ends the current step, and starts `step`.
-    pub(crate) fn start_step(&self, step: Step) {
+    pub(crate) fn start_step(&self, step: ConnectStep) {
         let mut record = self.0.lock();
         let took = record.since.elapsed();
         if took > record.longest {
@@ -67,11 +67,11 @@ impl Progress {
 
     /// Sets the message to report if the attempt times out during the current step.
     #[cfg(any(feature = "cluster", feature = "sentinel"))]
-    pub(crate) fn set_explanation(&self, explanation: String) {
+    pub(crate) fn set_timeout_message(&self, explanation: String) {
         self.0.lock().explanation = Some(explanation);
     }
 
-    pub(crate) fn current(&self) -> Step {
+    pub(crate) fn current(&self) -> ConnectStep {
         self.0.lock().current
     }
 
@@ -86,7 +86,7 @@ impl Progress {
     }
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for ConnectStep {
     /// Describes the step as the cause of a timeout.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

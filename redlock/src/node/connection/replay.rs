@@ -3,7 +3,7 @@
 //! requests of all later calls, and is sent once no call is in flight and the script has been
 //! loaded.
 
-use super::Pending;
+use super::PendingRequest;
 use crate::error::{Cause, NodeError};
 
 /// How many times in a row a server may lose the script before its connection is closed.
@@ -23,12 +23,12 @@ enum ScriptState {
     Loaded,
     /// The requests to send again, oldest first. They are older than any request that is in flight
     /// or unsent.
-    Missing(Vec<Pending>),
+    Missing(Vec<PendingRequest>),
 }
 
 impl Replay {
     /// Whether the script must be loaded before the next call.
-    pub(super) fn is_due(&self) -> bool {
+    pub(super) fn needs_script_reload(&self) -> bool {
         matches!(self.script, ScriptState::Missing(_))
     }
 
@@ -38,7 +38,10 @@ impl Replay {
     }
 
     /// Asks for the script to be loaded, and for `requests` to be sent after that.
-    pub(super) fn add(&mut self, requests: impl IntoIterator<Item = Pending>) {
+    pub(super) fn queue_after_reload(
+        &mut self,
+        requests: impl IntoIterator<Item = PendingRequest>,
+    ) {
         match &mut self.script {
             ScriptState::Loaded => {
                 self.script = ScriptState::Missing(requests.into_iter().collect())
@@ -58,12 +61,12 @@ impl Replay {
     }
 
     /// Notes that the server has replied to a request.
-    pub(super) fn note_reply(&mut self) {
+    pub(super) fn reset_reload_count(&mut self) {
         self.reloads = 0;
     }
 
     /// Ends the replay, and returns its requests.
-    pub(super) fn finish(&mut self) -> Vec<Pending> {
+    pub(super) fn finish_and_take_requests(&mut self) -> Vec<PendingRequest> {
         match std::mem::take(&mut self.script) {
             ScriptState::Loaded => Vec::new(),
             ScriptState::Missing(again) => again,

@@ -13,10 +13,10 @@ use std::time::Duration;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout};
 
-use super::progress::Step;
+use super::progress::ConnectStep;
 use super::stall::{SpareRequest, next_spare_at};
 use super::transport::ReadyConnection;
-use super::{Pending, Progress, Session, SharedState, Transport};
+use super::{ConnectProgress, PendingRequest, Session, SharedState, Transport};
 use crate::node::Request;
 
 const MAX_CONCURRENT_ATTEMPTS: usize = 2;
@@ -25,7 +25,7 @@ const MAX_CONCURRENT_ATTEMPTS: usize = 2;
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The attempts to open a spare connection to one node.
-pub(super) struct Spares<S> {
+pub(super) struct SpareConnections<S> {
     transport: Arc<Transport<S>>,
     state: Arc<SharedState>,
     /// An attempt yields nothing if it fails.
@@ -39,7 +39,7 @@ pub(super) struct Spares<S> {
 
 struct Attempt {
     task: AbortHandle,
-    progress: Progress,
+    progress: ConnectProgress,
 }
 
 struct Spare<S> {
@@ -47,7 +47,7 @@ struct Spare<S> {
     asked_at: Instant,
 }
 
-impl<S: Session + 'static> Spares<S> {
+impl<S: Session + 'static> SpareConnections<S> {
     pub(super) fn new(transport: Arc<Transport<S>>, state: Arc<SharedState>) -> Self {
         Self {
             transport,
@@ -74,7 +74,7 @@ impl<S: Session + 'static> Spares<S> {
     }
 
     /// Waits until a connection is ready, and returns it. Cancel-safe.
-    pub(super) async fn take(&mut self) -> ReadyConnection<S> {
+    pub(super) async fn wait_and_take(&mut self) -> ReadyConnection<S> {
         loop {
             match self.ready.take() {
                 Some(connected) => return connected,
@@ -88,7 +88,7 @@ impl<S: Session + 'static> Spares<S> {
         self.running.retain(|attempt| !attempt.task.is_finished());
         let last = self.started_at.filter(|at| *at > request.since);
         let is_early = last.is_some_and(|last| request.at < next_spare_at(request.since, last));
-        if is_early && !self.may_start_early() {
+        if is_early && !self.may_start_early_for_renewal() {
             return;
         }
         // Limit the concurrent attempts to connect, because each takes a client slot on the server.
@@ -110,8 +110,9 @@ impl<S: Session + 'static> Spares<S> {
     /// end of a network outage sooner. That is pointless once an attempt has logged in, because
     /// then the network works and the server is just busy. It is also too costly on a cluster,
     /// where each attempt connects to every shard.
-    fn may_start_early(&self) -> bool {
-        let has_logged_in = |attempt: &Attempt| attempt.progress.current() == Step::FirstResponse;
+    fn may_start_early_for_renewal(&self) -> bool {
+        let has_logged_in =
+            |attempt: &Attempt| attempt.progress.current() == ConnectStep::FirstResponse;
         !self.state.is_cluster && !self.running.iter().any(has_logged_in)
     }
 
@@ -119,10 +120,14 @@ impl<S: Session + 'static> Spares<S> {
     /// cluster also comes up while a shard hangs.
     fn start_attempt(&mut self, silent_key: Option<String>) {
         let max_ttl = self.state.known.lock().eligibility.max_ttl();
-        let progress = Progress::new();
-        let opening = Arc::clone(&self.transport).open(progress.clone(), max_ttl);
-        let read =
-            |key| Pending::internal(Request::Inspect { keys: [key].into() }, &self.state.backlog);
+        let progress = ConnectProgress::new();
+        let opening = Arc::clone(&self.transport).open_and_handshake(progress.clone(), max_ttl);
+        let read = |key| {
+            PendingRequest::without_caller(
+                Request::Inspect { keys: [key].into() },
+                &self.state.backlog,
+            )
+        };
         let probe = silent_key.map(read);
         let asked_at = Instant::now();
         let attempt = async move {

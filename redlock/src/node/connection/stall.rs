@@ -20,7 +20,7 @@ const MAX_SPARE_DELAY: Duration = Duration::from_secs(2);
 
 /// Tracks whether a node has stalled, which means that it has no connection or owes a response.
 #[derive(Default)]
-pub(super) struct Stall {
+pub(super) struct StallTracker {
     state: Mutex<Option<ActiveStall>>,
     started: Notify,
     asked: Notify,
@@ -49,7 +49,7 @@ pub(super) fn next_spare_at(since: Instant, last: Instant) -> Instant {
     last + (last - since).clamp(MIN_SPARE_DELAY, MAX_SPARE_DELAY)
 }
 
-impl Stall {
+impl StallTracker {
     /// Notes that the node is late from `since` on, unless it responds or connects.
     pub(super) fn start(&self, since: Instant) {
         *self.state.lock() = Some(ActiveStall {
@@ -78,7 +78,7 @@ impl Stall {
     }
 
     /// Notes a renewal of a lease of `ttl`. During a stall, each retry asks for a spare connection.
-    pub(super) fn note_renewal(&self, ttl: Duration) {
+    pub(super) fn request_spare_for_renewal(&self, ttl: Duration) {
         // A failed renewal is retried every `renewal_retry_delay`, and each retry should get a new
         // spare connection. Require only half of that pause since the last spare, so that a
         // retry which comes a little early still gets one.
@@ -87,7 +87,7 @@ impl Stall {
 
     /// Requests spare connections for as long as a stall lasts. This runs alongside an open
     /// connection.
-    pub(super) async fn request_spares(&self) -> Infallible {
+    pub(super) async fn request_spares_while_stalled(&self) -> Infallible {
         let due = |state: &ActiveStall| next_spare_at(state.since, state.asked_at);
         loop {
             let due_at = self.state.lock().as_ref().map(due);

@@ -50,7 +50,7 @@ impl Subscriptions {
     }
 
     /// Forgets the active subscriptions, because a new connection has none.
-    pub(super) fn reset(&mut self) {
+    pub(super) fn forget_active_subscriptions(&mut self) {
         self.active.clear();
         self.changed = self.by_key.keys().cloned().collect();
     }

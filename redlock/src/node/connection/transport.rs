@@ -6,17 +6,17 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::progress::Step;
-use super::{Pending, Progress};
+use super::progress::ConnectStep;
+use super::{ConnectProgress, PendingRequest};
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::primary::Primary;
 use crate::node::{LongCountersReason, NodeInfo, Response};
 use crate::rng::Rng;
 
-/// A function that connects and logs in, recording each step in its [`Progress`].
+/// A function that connects and logs in, recording each step in its [`ConnectProgress`].
 pub(crate) type ConnectFn<S> =
-    Box<dyn Fn(Progress) -> BoxFuture<'static, Result<S, NodeError>> + Send + Sync>;
+    Box<dyn Fn(ConnectProgress) -> BoxFuture<'static, Result<S, NodeError>> + Send + Sync>;
 
 /// How to reach one server.
 pub(crate) struct Transport<S> {
@@ -41,13 +41,13 @@ pub(super) struct ReadyConnection<S> {
 
 impl<S: Session> Transport<S> {
     /// Connects, loads the script, and reports `max_ttl` to the server.
-    pub(super) async fn open(
+    pub(super) async fn open_and_handshake(
         self: Arc<Self>,
-        progress: Progress,
+        progress: ConnectProgress,
         max_ttl: Option<Duration>,
     ) -> Result<ReadyConnection<S>, NodeError> {
         let mut session = (self.connect)(progress.clone()).await?;
-        progress.start_step(Step::FirstResponse);
+        progress.start_step(ConnectStep::FirstResponse);
         let asked_at = Instant::now();
         let info = session.handshake(max_ttl).await?;
         Ok(ReadyConnection {
@@ -94,10 +94,10 @@ pub(crate) trait Session: Send {
 
     /// Sends `requests` as one call when the returned future is first polled. If the client's
     /// `time` of day is given, the call raises the high-water mark to it and uses short counters.
-    fn call(&mut self, requests: &[Pending], time: Option<u64>) -> Call<Self::RawResponse>;
+    fn call(&mut self, requests: &[PendingRequest], time: Option<u64>) -> Call<Self::RawResponse>;
 
     /// Decodes the response to a call into one reply per request, in order.
-    fn decode_replies(requests: &[Pending], response: Self::RawResponse) -> Vec<Response>;
+    fn decode_replies(requests: &[PendingRequest], response: Self::RawResponse) -> Vec<Response>;
 
     /// Subscribes to releases of `keys`, or unsubscribes.
     fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Self::RawResponse>;

@@ -9,9 +9,9 @@ use tokio::time::{Instant, timeout};
 use super::attempts::{CONNECT_TIMEOUT, ConnectAttempts};
 use super::exchange::Exchange;
 use super::inbox::Inbox;
-use super::spares::Spares;
+use super::spares::SpareConnections;
 use super::transport::ReadyConnection;
-use super::{Pending, Session, SharedState, Transport};
+use super::{PendingRequest, Session, SharedState, Transport};
 use crate::error::{Cause, NodeError};
 use crate::node::ConnectionState;
 
@@ -24,7 +24,7 @@ const MAX_RECONNECT_DELAY: Duration = Duration::from_millis(500);
 pub(super) struct Worker<S> {
     transport: Arc<Transport<S>>,
     attempts: ConnectAttempts<S>,
-    spares: Spares<S>,
+    spares: SpareConnections<S>,
     state: Arc<SharedState>,
     inbox: Inbox,
 }
@@ -33,11 +33,11 @@ impl<S: Session + 'static> Worker<S> {
     pub(super) fn new(
         transport: Arc<Transport<S>>,
         state: Arc<SharedState>,
-        requests: UnboundedReceiver<Pending>,
+        requests: UnboundedReceiver<PendingRequest>,
     ) -> Self {
         Self {
             attempts: ConnectAttempts::new(Arc::clone(&transport)),
-            spares: Spares::new(Arc::clone(&transport), Arc::clone(&state)),
+            spares: SpareConnections::new(Arc::clone(&transport), Arc::clone(&state)),
             transport,
             state,
             inbox: Inbox::new(requests),
@@ -51,13 +51,13 @@ impl<S: Session + 'static> Worker<S> {
         let mut outage = None;
         let mut pause = MIN_RECONNECT_DELAY;
         self.state.stall.start(Instant::now());
-        while !self.inbox.is_done() {
+        while !self.inbox.is_closed_and_empty() {
             let error = match self.connect(outage.as_ref()).await {
                 Err(error) => error,
                 Ok(session) => {
                     outage = None;
                     let since = Instant::now();
-                    let Err(error) = self.serve(session).await else {
+                    let Err(error) = self.serve_requests(session).await else {
                         return;
                     };
                     pause = if since.elapsed() > MAX_RECONNECT_DELAY {
@@ -75,22 +75,23 @@ impl<S: Session + 'static> Worker<S> {
                 }
             };
             pause = pause.min(MAX_RECONNECT_DELAY);
-            self.back_off(outage.insert(error.into_unsent()), pause)
+            self.reject_requests_during_backoff(outage.insert(error.into_unsent()), pause)
                 .await;
             pause *= 2;
         }
     }
 
     /// Rejects requests with `outage` for about `pause`, or until a spare connection is ready.
-    async fn back_off(&mut self, outage: &NodeError, pause: Duration) {
+    async fn reject_requests_during_backoff(&mut self, outage: &NodeError, pause: Duration) {
         self.state.record_outage(outage);
         for pending in self.inbox.take_retries() {
-            self.inbox.keep_release(pending.fail(outage));
+            self.inbox
+                .keep_undelivered_release(pending.fail_and_keep_if_release(outage));
         }
-        let jitter = self.transport.rng.between(pause / 2, pause);
+        let jitter = self.transport.rng.duration_between(pause / 2, pause);
         let pausing = timeout(jitter, self.spares.wait_until_ready());
-        let _ = self.inbox.reject_during(outage, pausing).await;
-        self.inbox.drop_expired();
+        let _ = self.inbox.reject_requests_until(outage, pausing).await;
+        self.inbox.drop_expired_releases();
     }
 
     async fn connect(&mut self, outage: Option<&NodeError>) -> Result<S, NodeError> {
@@ -102,7 +103,7 @@ impl<S: Session + 'static> Worker<S> {
             info,
             response_time,
         } = match outage {
-            Some(outage) => self.inbox.reject_during(outage, connecting).await?,
+            Some(outage) => self.inbox.reject_requests_until(outage, connecting).await?,
             None => {
                 self.state.known.lock().connection = ConnectionState::Connecting;
                 connecting.await?
@@ -110,12 +111,15 @@ impl<S: Session + 'static> Worker<S> {
         };
         self.state.stall.end();
         self.state.known.lock().response_time = response_time;
-        self.state.subscriptions.lock().reset();
+        self.state
+            .subscriptions
+            .lock()
+            .forget_active_subscriptions();
         if let Some(primary) = session.primary() {
             let mut known = self.state.known.lock();
             known
                 .eligibility
-                .follow(&self.state.name, primary, info.as_ref());
+                .record_sentinel_primary(&self.state.name, primary, info.as_ref());
         }
         self.state.record_handshake(&session, info.as_ref());
         Ok(session)
@@ -123,13 +127,13 @@ impl<S: Session + 'static> Worker<S> {
 
     /// Uses a connection until it breaks or a spare replaces it. Returns `Ok` once there is no work
     /// left.
-    async fn serve(&mut self, session: S) -> Result<(), NodeError> {
+    async fn serve_requests(&mut self, session: S) -> Result<(), NodeError> {
         let mut exchange = Exchange::new(session, &self.state, &mut self.inbox);
         let ended = tokio::select! {
             biased;
             ended = exchange.run() => ended,
-            () = self.spares.wait_until_ready() => Err(exchange.abandon()),
-            never = self.state.stall.request_spares() => match never {},
+            () = self.spares.wait_until_ready() => Err(exchange.abandon_silent_connection()),
+            never = self.state.stall.request_spares_while_stalled() => match never {},
         };
         let open = exchange.into_requests();
         self.state.stall.start(Instant::now());
@@ -147,7 +151,8 @@ impl<S: Session + 'static> Worker<S> {
             if was_closed && pending.can_retry() {
                 self.inbox.retry(pending.into_retry(&self.state.backlog));
             } else {
-                self.inbox.keep_release(pending.fail(error));
+                self.inbox
+                    .keep_undelivered_release(pending.fail_and_keep_if_release(error));
             }
         }
         ended

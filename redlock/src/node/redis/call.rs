@@ -6,18 +6,18 @@ use std::time::Duration;
 use redis::{Cmd, RedisWrite as _};
 
 use super::script::SCRIPT;
-use crate::node::connection::Pending;
+use crate::node::connection::PendingRequest;
 use crate::node::request::Request;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::{millis_rounded_up, reported_max_ttl_lifetime};
 use crate::protocol::resource::MAX_TTL_KEY;
 
 /// Estimates of a request's size, used to preallocate a command so that it rarely has to grow.
-const ARGUMENTS_PER_REQUEST: usize = 5;
-const BYTES_PER_REQUEST: usize = 192;
+const ESTIMATED_ARGUMENTS_PER_REQUEST: usize = 5;
+const ESTIMATED_BYTES_PER_REQUEST: usize = 192;
 
 /// The letters of the plan. Each tells the script that a request's terms follow in the arguments,
-/// repeat the last ones given, or are [`Terms::RELEASE`] or [`Terms::QUIET_RELEASE`].
+/// repeat the last ones given, or are [`RequestTerms::RELEASE`] or [`RequestTerms::QUIET_RELEASE`].
 const PLAN_NEW_TERMS: u8 = b't';
 const PLAN_SAME_TERMS: u8 = b's';
 const PLAN_RELEASE: u8 = b'r';
@@ -57,7 +57,11 @@ pub(super) enum NoticeMode {
 
 /// Returns the command that runs `requests`, in order. It leaves out the `floor` if no request
 /// needs it.
-pub(super) fn encode(requests: &[Pending], floor: FloorMode, notices: NoticeMode) -> Cmd {
+pub(super) fn encode_script_call(
+    requests: &[PendingRequest],
+    floor: FloorMode,
+    notices: NoticeMode,
+) -> Cmd {
     let count = requests.len();
     let requests = || requests.iter().map(|pending| &pending.request);
     let needs_floor = floor != FloorMode::Ignored && requests().any(Request::uses_counters);
@@ -68,17 +72,17 @@ pub(super) fn encode(requests: &[Pending], floor: FloorMode, notices: NoticeMode
     };
     let keys = || requests().flat_map(keys_of);
     let key_count: usize = keys().map(<[String]>::len).sum();
-    let mut command = evalsha(count, key_count + floor_keys.len());
+    let mut command = start_evalsha_command(count, key_count + floor_keys.len());
     for key in keys().flatten() {
         command.write_arg(key.as_bytes());
     }
     command.arg(floor_keys);
-    let plan = encode_plan(requests().map(|request| Terms::of(request, notices)));
+    let plan = encode_plan(requests().map(|request| RequestTerms::of(request, notices)));
     command.write_arg(&plan);
     command.write_arg_fmt(floor);
     for (request, letter) in requests().zip(plan) {
         if letter == PLAN_NEW_TERMS {
-            command.write_arg_fmt(Terms::of(request, notices));
+            command.write_arg_fmt(RequestTerms::of(request, notices));
         }
         command.arg(request.claim().map(|claim| claim.value()));
         command.arg(token_of(request).map(FencingToken::get));
@@ -88,43 +92,43 @@ pub(super) fn encode(requests: &[Pending], floor: FloorMode, notices: NoticeMode
 
 /// Returns the command that reports this client's longest lease to the server. If `max_ttl` is
 /// zero, the command only reads what other clients have reported.
-pub(super) fn report_max_ttl(max_ttl: Duration) -> Cmd {
-    let mut command = evalsha(1, 1);
+pub(super) fn report_max_ttl_command(max_ttl: Duration) -> Cmd {
+    let mut command = start_evalsha_command(1, 1);
     command.arg(MAX_TTL_KEY);
     command.write_arg(&[PLAN_NEW_TERMS]);
     command.write_arg_fmt(FloorMode::Ignored);
-    command.write_arg_fmt(Terms {
+    command.write_arg_fmt(RequestTerms {
         ttl: reported_max_ttl_lifetime(max_ttl),
-        ..Terms::new("max_ttl")
+        ..RequestTerms::new("max_ttl")
     });
     command.arg(millis_rounded_up(max_ttl));
     command
 }
 
 /// Returns a call that names the floor's keys but has no requests, so it changes nothing.
-pub(super) fn floor_probe() -> Cmd {
-    let mut command = evalsha(0, FLOOR_KEYS.len());
+pub(super) fn floor_probe_command() -> Cmd {
+    let mut command = start_evalsha_command(0, FLOOR_KEYS.len());
     command.arg(&FLOOR_KEYS[..]).arg("");
     command.write_arg_fmt(FloorMode::Ignored);
     command
 }
 
-fn evalsha(requests: usize, keys: usize) -> Cmd {
+fn start_evalsha_command(requests: usize, keys: usize) -> Cmd {
     let mut command = Cmd::with_capacity(
-        (requests + 1) * ARGUMENTS_PER_REQUEST,
-        (requests + 1) * BYTES_PER_REQUEST,
+        (requests + 1) * ESTIMATED_ARGUMENTS_PER_REQUEST,
+        (requests + 1) * ESTIMATED_BYTES_PER_REQUEST,
     );
     command.arg("EVALSHA").arg(SCRIPT.get_hash()).arg(keys);
     command
 }
 
 /// Returns the plan: one letter for each request, which tells the script where to find its terms.
-fn encode_plan(terms: impl Iterator<Item = Terms>) -> Vec<u8> {
+fn encode_plan(terms: impl Iterator<Item = RequestTerms>) -> Vec<u8> {
     let mut last_given = None;
     let letter = |terms| {
-        if terms == Terms::RELEASE {
+        if terms == RequestTerms::RELEASE {
             PLAN_RELEASE
-        } else if terms == Terms::QUIET_RELEASE {
+        } else if terms == RequestTerms::QUIET_RELEASE {
             PLAN_QUIET_RELEASE
         } else if last_given.as_ref() == Some(&terms) {
             PLAN_SAME_TERMS
@@ -162,7 +166,7 @@ fn token_of(request: &Request) -> Option<FencingToken> {
 
 /// The part of a request that most requests of a call have in common.
 #[derive(PartialEq, Eq)]
-struct Terms {
+struct RequestTerms {
     operation: &'static str,
     /// The number of lock keys.
     count: usize,
@@ -174,7 +178,7 @@ struct Terms {
     notify: bool,
 }
 
-impl Terms {
+impl RequestTerms {
     /// The usual release, with and without a notice. NOTE: `lock.lua` has the same terms, as
     /// `RELEASE_TERMS` and `QUIET_TERMS`.
     const RELEASE: Self = Self {
@@ -198,7 +202,8 @@ impl Terms {
         let mut terms = Self::new(operation_name(request));
         terms.count = request.lock_keys().len();
         // Set `remember`, the lifetime of the fencing counters, only if the request uses counters.
-        // The usual release uses none, and must equal `Terms::RELEASE`, where `remember` is zero.
+        // The usual release uses none, and must equal `RequestTerms::RELEASE`, where `remember` is
+        // zero.
         if let (Some(claim), [_, [_, ..], _]) = (request.claim(), keys_of(request)) {
             terms.remember = claim.remember();
         }
@@ -220,7 +225,7 @@ impl Terms {
     }
 }
 
-impl fmt::Display for Terms {
+impl fmt::Display for RequestTerms {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,

@@ -17,33 +17,33 @@ pub(super) const SLOT_COUNT: u16 = 16_384;
 
 /// Sends `command` through the caller's own cluster client. It is only retried after an error that
 /// proves it did not run: its slot has moved, or the shard lacks the script.
-pub(super) async fn send(
+pub(super) async fn send_via_cluster_client(
     mut cluster: impl ConnectionLike,
     command: Cmd,
 ) -> Result<Value, CallError> {
-    let mut response = send_to_shard(&mut cluster, &command).await;
+    let mut response = send_loading_script_if_missing(&mut cluster, &command).await;
     if error_code(&response) == Some("MOVED") {
         // Retry once after `MOVED`. The cluster client reloads its slot map first, so the retry
         // goes to the right shard.
-        response = send_to_shard(&mut cluster, &command).await;
+        response = send_loading_script_if_missing(&mut cluster, &command).await;
     }
-    response.map_err(|error| call_error(&error, &command))
+    response.map_err(|error| classify_shard_error(&error, &command))
 }
 
 /// Sends `command`, and loads the script if the shard lacks it.
-pub(super) async fn send_to_shard(
+pub(super) async fn send_loading_script_if_missing(
     shard: &mut impl ConnectionLike,
     command: &Cmd,
 ) -> RedisResult<Value> {
     let response = query(shard, command).await;
     if error_code(&response) == Some("NOSCRIPT") {
-        return Box::pin(load_and_retry(shard, command)).await;
+        return Box::pin(load_script_and_retry(shard, command)).await;
     }
     response
 }
 
 /// Classifies the `error` with which a shard has responded to `command`.
-pub(super) fn call_error(error: &RedisError, command: &Cmd) -> CallError {
+pub(super) fn classify_shard_error(error: &RedisError, command: &Cmd) -> CallError {
     match slot_of(command) {
         Some(slot) if errors::is_slot_moving(error) => {
             let detail = format!("slot {slot} is being moved to another shard");
@@ -53,9 +53,9 @@ pub(super) fn call_error(error: &RedisError, command: &Cmd) -> CallError {
         // connection can reveal that, so report the shard as silent, which makes the worker open
         // one.
         _ if matches!(error.code(), Some("MOVED" | "CLUSTERDOWN")) => {
-            CallError::Silent(errors::node_error(error, None, true))
+            CallError::Silent(errors::to_redacted_node_error(error, None, true))
         }
-        _ => errors::cluster_error(error),
+        _ => errors::classify_cluster_call_error(error),
     }
 }
 
@@ -88,7 +88,7 @@ pub(super) fn slot_of(command: &Cmd) -> Option<u16> {
 }
 
 #[cfg(feature = "cluster")]
-pub(super) fn loads_script(command: &Cmd) -> bool {
+pub(super) fn is_script_load_command(command: &Cmd) -> bool {
     argument_at(command, 0) == Some("SCRIPT")
 }
 
@@ -115,9 +115,12 @@ fn key_slot(key: &str) -> u16 {
 
 /// Loads the script, and runs `command` again. This prefers `EVAL`, because the caller's cluster
 /// client sends `SCRIPT LOAD` to every server and waits for all of them.
-async fn load_and_retry(cluster: &mut impl ConnectionLike, command: &Cmd) -> RedisResult<Value> {
-    match query(cluster, &script::to_eval(command)).await {
-        Err(error) if errors::node_error(&error, None, true).is_lasting() => {
+async fn load_script_and_retry(
+    cluster: &mut impl ConnectionLike,
+    command: &Cmd,
+) -> RedisResult<Value> {
+    match query(cluster, &script::evalsha_to_eval(command)).await {
+        Err(error) if errors::to_redacted_node_error(&error, None, true).is_lasting() => {
             // Fall back to `SCRIPT LOAD`, because the user may not run `EVAL`. Report a failed load
             // only if the script is still missing: the load may fail on another shard and succeed
             // on this one.

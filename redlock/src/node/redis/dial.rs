@@ -27,7 +27,7 @@ use super::threads::BlockingThreads;
 use super::tls::{self, TlsSettings};
 use crate::error::Cause;
 use crate::node::Peers;
-use crate::node::connection::{Progress, Step};
+use crate::node::connection::{ConnectProgress, ConnectStep};
 
 /// Opens the connections of one node.
 pub(super) struct Dialer {
@@ -58,7 +58,7 @@ impl Dialer {
         }
     }
 
-    pub(super) fn join(&self, peers: &Peers) {
+    pub(super) fn attach_to_manager(&self, peers: &Peers) {
         *self.peers.lock() = Some(peers.clone());
     }
 
@@ -86,9 +86,9 @@ impl Dialer {
     }
 
     /// Whether the server's certificate is not checked.
-    pub(super) fn is_unverified(&self) -> bool {
+    pub(super) fn skips_certificate_check(&self) -> bool {
         #[cfg(feature = "tls-no-provider")]
-        return self.tls.is_unverified();
+        return self.tls.skips_certificate_check();
         #[cfg(not(feature = "tls-no-provider"))]
         false
     }
@@ -98,7 +98,7 @@ impl Dialer {
         &self,
         info: ConnectionInfo,
         config: AsyncConnectionConfig,
-        progress: &Progress,
+        progress: &ConnectProgress,
     ) -> RedisResult<OpenConnection> {
         match self
             .connect_once(info.clone(), config.clone(), progress)
@@ -109,10 +109,12 @@ impl Dialer {
             Err(error)
                 if error.kind() == ErrorKind::AuthenticationFailed && error.detail().is_none() =>
             {
-                let retried = Box::pin(self.try_auth_separately(info, config, progress)).await;
+                let retried =
+                    Box::pin(self.probe_auth_rejection_reason(info, config, progress)).await;
                 match retried {
                     Err(reason)
-                        if reason.is_io_error() || errors::cause(&reason) == Cause::NotReady =>
+                        if reason.is_io_error()
+                            || errors::cause_of_error(&reason) == Cause::NotReady =>
                     {
                         Err(reason)
                     }
@@ -131,11 +133,11 @@ impl Dialer {
 
     /// Sends `AUTH` over a temporary connection, to get the server's own reason for rejecting the
     /// login.
-    async fn try_auth_separately(
+    async fn probe_auth_rejection_reason(
         &self,
         info: ConnectionInfo,
         config: AsyncConnectionConfig,
-        progress: &Progress,
+        progress: &ConnectProgress,
     ) -> RedisResult<()> {
         let login = info.redis_settings();
         let mut auth = redis::cmd("AUTH");
@@ -149,7 +151,7 @@ impl Dialer {
         &self,
         info: ConnectionInfo,
         config: AsyncConnectionConfig,
-        progress: &Progress,
+        progress: &ConnectProgress,
     ) -> RedisResult<OpenConnection> {
         let settings = with_tcp_defaults(info.tcp_settings());
         let info = info.set_tcp_settings(settings);
@@ -161,22 +163,22 @@ impl Dialer {
             }
             #[cfg(feature = "tls-no-provider")]
             ConnectionAddr::TcpTls { host, port, .. } => {
-                self.tls.reload(&self.threads).await;
+                self.tls.reload_certificate_files(&self.threads).await;
                 let Some(connector) = self.tls.connector(info.addr())? else {
-                    tls::install_provider()?;
-                    progress.start_step(Step::Delegated);
+                    tls::install_provider_if_missing()?;
+                    progress.start_step(ConnectStep::Delegated);
                     return self.connect_via_redis_crate(info, config).await;
                 };
                 let name = tls::server_name(host)?;
                 let stream = self.open_socket(host, *port, &info, progress).await?;
-                progress.start_step(Step::TlsHandshake);
+                progress.start_step(ConnectStep::TlsHandshake);
                 let reset = stream.reset.clone();
                 let stream = connector.connect(name, stream).await?;
                 log_in(stream, reset, &info, config, progress).await
             }
             #[cfg(unix)]
             ConnectionAddr::Unix(path) => {
-                progress.start_step(Step::Socket);
+                progress.start_step(ConnectStep::Socket);
                 let stream = tokio::net::UnixStream::connect(path).await?;
                 log_in(stream, ResetFlag::default(), &info, config, progress).await
             }
@@ -190,14 +192,14 @@ impl Dialer {
         host: &str,
         port: u16,
         info: &ConnectionInfo,
-        progress: &Progress,
+        progress: &ConnectProgress,
     ) -> io::Result<ResettableSocket> {
-        progress.start_step(Step::Lookup);
+        progress.start_step(ConnectStep::Lookup);
         let addresses = self.resolve(host, port).await?;
         if addresses.is_empty() {
             return Err(io::Error::other("the host name has no address"));
         }
-        progress.start_step(Step::Socket);
+        progress.start_step(ConnectStep::Socket);
         let connect = |address| Box::pin(TcpStream::connect(address));
         let (stream, _slower) = select_ok(addresses.into_iter().map(connect)).await?;
         apply_tcp_settings(info.tcp_settings(), &stream)?;
@@ -261,9 +263,9 @@ async fn log_in(
     reset: ResetFlag,
     info: &ConnectionInfo,
     config: AsyncConnectionConfig,
-    progress: &Progress,
+    progress: &ConnectProgress,
 ) -> RedisResult<OpenConnection> {
-    progress.start_step(Step::Login);
+    progress.start_step(ConnectStep::Login);
     let (connection, driving) =
         MultiplexedConnection::new_with_config(info.redis_settings(), stream, config).await?;
     let mut driver = JoinSet::new();

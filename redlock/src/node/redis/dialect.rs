@@ -8,7 +8,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use super::dial::{Dialer, OpenConnection};
 use super::errors;
 use crate::error::Cause;
-use crate::node::connection::{Progress, Step};
+use crate::node::connection::{ConnectProgress, ConnectStep};
 
 /// What the other end of a connection understands.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub(super) struct ProtocolNegotiator<'a> {
     pub(super) dialer: &'a Dialer,
     pub(super) info: &'a ConnectionInfo,
     pub(super) config: AsyncConnectionConfig,
-    pub(super) progress: &'a Progress,
+    pub(super) progress: &'a ConnectProgress,
 }
 
 impl ProtocolNegotiator<'_> {
@@ -42,14 +42,15 @@ impl ProtocolNegotiator<'_> {
             Err(first) => first,
         };
         if first.is_io_error() {
-            if self.progress.current() == Step::Login && self.closes_at_info().await {
+            if self.progress.current() == ConnectStep::Login && self.info_closes_connection().await
+            {
                 return Ok((self.connect_resp2().await?, Dialect::KeysOnly));
             }
             return Err(first);
         }
         // Do not fall back to RESP2 if the response was not RESP at all, or if the server is not
         // ready. Another protocol version would not help.
-        if first.kind() == ErrorKind::Parse || errors::cause(&first) == Cause::NotReady {
+        if first.kind() == ErrorKind::Parse || errors::cause_of_error(&first) == Cause::NotReady {
             return Err(first);
         }
         match self.connect_resp2().await {
@@ -60,7 +61,7 @@ impl ProtocolNegotiator<'_> {
             // password.
             Err(second)
                 if second.kind() == ErrorKind::AuthenticationFailed
-                    && errors::cause(&first) == Cause::Auth =>
+                    && errors::cause_of_error(&first) == Cause::Auth =>
             {
                 Err(first)
             }
@@ -70,7 +71,7 @@ impl ProtocolNegotiator<'_> {
 
     /// Whether a new connection responds to `PING` and is then closed by `INFO`. A failed `HELLO`
     /// alone is not enough reason to stop using `INFO`, because the restart guard depends on it.
-    async fn closes_at_info(&self) -> bool {
+    async fn info_closes_connection(&self) -> bool {
         let Ok(mut link) = self.connect_resp2().await else {
             return false;
         };

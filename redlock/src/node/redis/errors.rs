@@ -6,15 +6,18 @@ use redis::{ConnectionAddr, ErrorKind, RedisError};
 
 use super::url::without_secret;
 use crate::error::{Cause, FailureKind, NodeError};
-use crate::node::connection::{CallError, Step};
+use crate::node::connection::{CallError, ConnectStep};
 
 /// Classifies the error of a whole call. If the connection `is_routed`, `MOVED` is temporary,
 /// because the next call will find the right server.
-pub(super) fn call_error(error: &RedisError, is_routed: bool) -> CallError {
-    let failure = node_error(error, None, is_routed);
+pub(super) fn classify_call_error(error: &RedisError, is_routed: bool) -> CallError {
+    let failure = to_redacted_node_error(error, None, is_routed);
     match error.code() {
         Some("NOSCRIPT") => CallError::UnknownScript,
-        _ if error.is_io_error() || is_truncated(error) || error.is_unrecoverable_error() => {
+        _ if error.is_io_error()
+            || is_response_truncated(error)
+            || error.is_unrecoverable_error() =>
+        {
             CallError::Broken(failure)
         }
         _ => CallError::Rejected(failure),
@@ -23,22 +26,26 @@ pub(super) fn call_error(error: &RedisError, is_routed: bool) -> CallError {
 
 /// Classifies the error of a call to a cluster. A timeout or a missing script concerns one shard
 /// only.
-pub(super) fn cluster_error(error: &RedisError) -> CallError {
-    match call_error(error, true) {
+pub(super) fn classify_cluster_call_error(error: &RedisError) -> CallError {
+    match classify_call_error(error, true) {
         CallError::Broken(failure) if error.is_timeout() => CallError::Silent(failure),
-        CallError::UnknownScript => CallError::Rejected(node_error(error, None, true)),
+        CallError::UnknownScript => CallError::Rejected(to_redacted_node_error(error, None, true)),
         other => other,
     }
 }
 
 /// Whether the connection was closed in the middle of a response. The next connection may work.
-fn is_truncated(error: &RedisError) -> bool {
+fn is_response_truncated(error: &RedisError) -> bool {
     error.kind() == ErrorKind::Parse && error.to_string().contains("end of input")
 }
 
 /// Converts `error`, and removes `secret` from its text.
-pub(super) fn node_error(error: &RedisError, secret: Option<&str>, is_routed: bool) -> NodeError {
-    if is_truncated(error) {
+pub(super) fn to_redacted_node_error(
+    error: &RedisError,
+    secret: Option<&str>,
+    is_routed: bool,
+) -> NodeError {
+    if is_response_truncated(error) {
         return NodeError::new(Cause::Refused, "a response was cut off");
     }
     let text = without_secret(&error.to_string(), secret);
@@ -49,7 +56,7 @@ pub(super) fn node_error(error: &RedisError, secret: Option<&str>, is_routed: bo
         Some("MOVED") if !is_routed => Some("the server is only one part of a cluster"),
         _ => None,
     };
-    let mut failure = server_error(cause(error), text);
+    let mut failure = server_error(cause_of_error(error), text);
     if let Some(advice) = advice {
         failure = failure.with_advice(advice);
     }
@@ -115,7 +122,7 @@ fn mentions_any(error: &RedisError, texts: &[&str]) -> bool {
     texts.iter().any(|text| words.contains(text))
 }
 
-pub(super) fn cause(error: &RedisError) -> Cause {
+pub(super) fn cause_of_error(error: &RedisError) -> Cause {
     match error.code().and_then(cause_of_code) {
         Some(cause) => cause,
         None if mentions_any(error, &TEMPORARY_ERROR_TEXTS) => Cause::NotReady,
@@ -134,7 +141,7 @@ const SCRIPT_ACL_ERROR_TEXTS: [&str; 2] =
     ["The user executing the script", "ACL failure in script"];
 
 /// Classifies the error of one operation in a call.
-pub(super) fn operation_error(text: &str) -> NodeError {
+pub(super) fn classify_operation_error(text: &str) -> NodeError {
     // Strip the prefix and the line break that Redis 6.2 adds, as in `@user_script: 10: -OOM …`, so
     // that all versions give the same text.
     let text = text
@@ -174,7 +181,7 @@ fn cause_of_code(code: &str) -> Option<Cause> {
 }
 
 /// Phrases in server errors, each with the kind of failure that it indicates.
-const KINDS_BY_TEXT: [(&str, FailureKind); 4] = [
+const FAILURE_KINDS_BY_TEXT: [(&str, FailureKind); 4] = [
     ("permissions to access", FailureKind::ForbiddenKey),
     ("no permissions to run", FailureKind::ForbiddenCommand),
     ("unknown command", FailureKind::UnknownCommand),
@@ -183,7 +190,9 @@ const KINDS_BY_TEXT: [(&str, FailureKind); 4] = [
 
 /// Creates an error from a server's message, and derives its kind from the text.
 fn server_error(cause: Cause, text: String) -> NodeError {
-    let known = KINDS_BY_TEXT.iter().find(|(words, _)| text.contains(words));
+    let known = FAILURE_KINDS_BY_TEXT
+        .iter()
+        .find(|(words, _)| text.contains(words));
     let kind = known.map_or(FailureKind::Other, |(_, kind)| *kind);
     NodeError::new(cause, text).with_kind(kind)
 }
@@ -199,14 +208,14 @@ const CLIENT_CERTIFICATE_ADVICE: &str = "the server requires a client certificat
 const PLAIN_URL_ADVICE: &str = "if the port has no TLS, write redis://";
 const TLS_URL_ADVICE: &str = "if the port expects TLS, write rediss://";
 
-const WRONG_NAME_TEXT: &str = "not valid for name";
+const CERTIFICATE_NAME_MISMATCH_TEXT: &str = "not valid for name";
 
 /// Phrases in TLS errors that only a change of settings can fix, each with its advice. We match on
 /// text because the redis crate passes some of these errors on as text only.
 const TLS_ADVICE_BY_TEXT: [(&str, &str); 8] = [
     ("CaUsedAsEndEntity", NEW_CERTIFICATE_ADVICE),
     ("UnsupportedCertVersion", NEW_CERTIFICATE_ADVICE),
-    (WRONG_NAME_TEXT, NEW_CERTIFICATE_ADVICE),
+    (CERTIFICATE_NAME_MISMATCH_TEXT, NEW_CERTIFICATE_ADVICE),
     ("invalid peer certificate", TRUST_CA_ADVICE),
     ("alert: CertificateRequired", CLIENT_CERTIFICATE_ADVICE),
     ("alert: BadCertificate", CLIENT_CERTIFICATE_ADVICE),
@@ -232,7 +241,7 @@ fn as_settings_error(failure: &NodeError, error: &RedisError) -> Option<NodeErro
 pub(super) fn with_connect_advice(
     failure: NodeError,
     error: &RedisError,
-    step: Step,
+    step: ConnectStep,
     address: &ConnectionAddr,
 ) -> NodeError {
     // Recognise a missing permission by its text, because the redis crate drops the error code when
@@ -242,7 +251,7 @@ pub(super) fn with_connect_advice(
     }
     // Give no advice about TLS if a response was cut off. The server has begun to respond, so the
     // URL's scheme is right.
-    if is_truncated(error) {
+    if is_response_truncated(error) {
         return failure;
     }
     if let Some(failure) = as_settings_error(&failure, error) {
@@ -250,10 +259,12 @@ pub(super) fn with_connect_advice(
     }
     let was_cut = error.is_io_error() || error.kind() == ErrorKind::Parse;
     match (address, step) {
-        (ConnectionAddr::Tcp(..), Step::Login) if was_cut => failure.with_advice(TLS_URL_ADVICE),
+        (ConnectionAddr::Tcp(..), ConnectStep::Login) if was_cut => {
+            failure.with_advice(TLS_URL_ADVICE)
+        }
         #[cfg(feature = "tls-no-provider")]
-        (_, Step::TlsHandshake) if was_cut => failure.with_advice(PLAIN_URL_ADVICE),
-        (ConnectionAddr::TcpTls { .. }, Step::Login) if error.is_io_error() => {
+        (_, ConnectStep::TlsHandshake) if was_cut => failure.with_advice(PLAIN_URL_ADVICE),
+        (ConnectionAddr::TcpTls { .. }, ConnectStep::Login) if error.is_io_error() => {
             failure.with_advice("the server may require a client certificate")
         }
         _ => failure,
@@ -278,10 +289,11 @@ fn has_ip_address(address: &ConnectionAddr) -> bool {
 #[cfg(feature = "cluster")]
 pub(super) fn cluster_connect_error(error: &RedisError, host: &redis::ConnectionInfo) -> NodeError {
     // The redis crate gives every rejection of `AUTH` this kind, even a temporary one.
-    if error.kind() == ErrorKind::AuthenticationFailed && cause(error) != Cause::NotReady {
+    if error.kind() == ErrorKind::AuthenticationFailed && cause_of_error(error) != Cause::NotReady {
         return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password");
     }
-    let failure = node_error(error, host.redis_settings().password(), true).into_unsent();
+    let failure =
+        to_redacted_node_error(error, host.redis_settings().password(), true).into_unsent();
     if mentions_any(error, &NOT_A_CLUSTER_TEXTS) {
         let advice = "the server is not part of a cluster; for a plain server write redis://";
         return failure.with_advice(advice).into_lasting();
@@ -290,7 +302,7 @@ pub(super) fn cluster_connect_error(error: &RedisError, host: &redis::Connection
     // password such as `pass` may occur in the phrases that we look for, and masking would break
     // the match.
     let text = error.to_string();
-    if text.contains(WRONG_NAME_TEXT) && has_ip_address(host.addr()) {
+    if text.contains(CERTIFICATE_NAME_MISMATCH_TEXT) && has_ip_address(host.addr()) {
         return failure.with_advice(ANNOUNCE_NAMES_ADVICE).into_lasting();
     }
     if let Some(failure) = as_settings_error(&failure, error) {
@@ -315,7 +327,7 @@ mod tests {
     /// can help.
     fn understood(response: &str) -> (Cause, bool) {
         let response = redis::parse_redis_value(format!("-{response}\r\n").as_bytes());
-        let failure = node_error(
+        let failure = to_redacted_node_error(
             &response.and_then(redis::Value::extract_error).unwrap_err(),
             None,
             false,
@@ -335,18 +347,27 @@ mod tests {
             ),
         ] {
             let expected = NodeError::new(cause, format!("{text} (SET job)"));
-            assert_eq!(operation_error(&format!("{text} (SET job)")), expected);
+            assert_eq!(
+                classify_operation_error(&format!("{text} (SET job)")),
+                expected
+            );
             let old = format!("@user_script: 10: -{text}\r\n (SET job)");
-            assert_eq!(operation_error(&old), expected);
+            assert_eq!(classify_operation_error(&old), expected);
         }
         for text in [
             &format!("@user_script: 10: {denied}"),
             &format!("ERR {denied}"),
             "ERR ACL failure in script: User locks has no permissions to run the 'set' command",
         ] {
-            assert_eq!(*operation_error(text).cause(), Cause::Auth, "{text}");
+            assert_eq!(
+                *classify_operation_error(text).cause(),
+                Cause::Auth,
+                "{text}"
+            );
         }
-        assert!(operation_error("ERR Unknown Redis command called from script").is_lasting());
+        assert!(
+            classify_operation_error("ERR Unknown Redis command called from script").is_lasting()
+        );
     }
 
     #[test]

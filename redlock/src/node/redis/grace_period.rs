@@ -6,11 +6,11 @@ use std::time::Duration;
 use crate::clock::Moment;
 
 /// How often a client checks the time while it waits.
-pub(super) const TICK_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const TIME_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// If two checks are further apart than this, the client must have been paused.
-pub(super) const MAX_TICK_GAP: Duration = Duration::from_millis(400);
+pub(super) const CLIENT_PAUSE_THRESHOLD: Duration = Duration::from_millis(400);
 /// How long a client waits before it carries on without the servers.
-const GRACE_PERIOD: Duration = Duration::from_secs(1);
+const SILENT_SERVERS_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// A grace period in progress. It restarts after the client has been paused, because the servers
 /// had no chance to respond during the pause.
@@ -29,17 +29,18 @@ impl GracePeriod {
     }
 
     /// Moves the start of the grace period to `moment`, unless it already starts later.
-    pub(super) fn not_before(&mut self, moment: Moment) {
+    pub(super) fn postpone_start_to(&mut self, moment: Moment) {
         self.since = self.since.max(moment);
     }
 
-    /// Whether the grace period is over. This must be called at least once every [`TICK_INTERVAL`].
+    /// Whether the grace period is over. This must be called at least once every
+    /// [`TIME_CHECK_INTERVAL`].
     pub(super) fn is_over(&mut self, now: Moment) -> bool {
-        if now.since(self.checked_at) > MAX_TICK_GAP {
-            self.not_before(now);
+        if now.since(self.checked_at) > CLIENT_PAUSE_THRESHOLD {
+            self.postpone_start_to(now);
         }
         self.checked_at = now;
-        now.since(self.since) >= GRACE_PERIOD
+        now.since(self.since) >= SILENT_SERVERS_GRACE_PERIOD
     }
 }
 
@@ -53,7 +54,7 @@ mod tests {
         let start = Clock::System.now();
         let mut grace_period = GracePeriod::new(start);
         let mut first_over = |mut ticks: std::ops::Range<u32>| {
-            ticks.find(|tick| grace_period.is_over(start.after(*tick * TICK_INTERVAL)))
+            ticks.find(|tick| grace_period.is_over(start.after(*tick * TIME_CHECK_INTERVAL)))
         };
         assert_eq!(first_over(0..9), None);
         assert_eq!(first_over(50..99), Some(60), "paused before the end");
@@ -70,7 +71,7 @@ mod tests {
             ([500, 900, 1_099], false),
         ] {
             let mut grace_period = GracePeriod::new(at(100));
-            grace_period.not_before(at(0));
+            grace_period.postpone_start_to(at(0));
             let outcomes = checks.map(|now| grace_period.is_over(at(now)));
             assert_eq!(outcomes, [false, false, is_over], "{checks:?}");
         }

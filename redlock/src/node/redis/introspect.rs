@@ -36,11 +36,11 @@ pub(super) fn replication_command() -> Cmd {
 #[cfg(feature = "sentinel")]
 pub(super) fn has_live_replica(info: &Value) -> bool {
     // A replica reports once a second, and the primary counts its lag in whole seconds.
-    const SHORT_LAGS: [&str; 3] = ["lag=0", "lag=1", "lag=2"];
+    const LIVE_REPLICA_LAGS: [&str; 3] = ["lag=0", "lag=1", "lag=2"];
     let follows = |line: &str| {
         let fields = || line.trim().split(',');
         fields().any(|field| field == "state=online")
-            && fields().any(|field| SHORT_LAGS.contains(&field))
+            && fields().any(|field| LIVE_REPLICA_LAGS.contains(&field))
     };
     let info = to_text(info);
     info_field(&info, "role") == Some("master") && info.lines().any(follows)
@@ -54,7 +54,7 @@ pub(super) fn is_sentinel(info: &Value) -> bool {
 
 /// Returns the sorted services in the `INFO` of a Sentinel. Each has a line like
 /// `master0:name=locks,status=ok`.
-pub(super) fn services(info: &Value) -> Vec<String> {
+pub(super) fn sentinel_service_names(info: &Value) -> Vec<String> {
     let name = |line: &str| Some(line.split_once(":name=")?.1.split(',').next()?.to_owned());
     let mut services: Vec<_> = to_text(info).lines().filter_map(name).collect();
     services.sort();

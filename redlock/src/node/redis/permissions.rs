@@ -25,7 +25,7 @@ const PROBE_COMMANDS: [(&str, &[&str]); 5] = [
 ];
 
 /// Tries each command with `send`. Returns the error for new locks if one is missing.
-pub(super) fn check_commands(
+pub(super) fn probe_required_commands(
     send: &dyn Fn(Cmd) -> Call<Value>,
 ) -> impl Future<Output = Option<NodeError>> + Send + use<> {
     let calls = PROBE_COMMANDS.map(|(name, arguments)| {
@@ -62,10 +62,10 @@ pub(super) fn check_commands(
 ///
 /// A client that cannot see the floor has to rely on its own clock, so the floor stays in use after
 /// a temporary failure such as `BUSY`.
-pub(super) fn check_floor_keys(
+pub(super) fn probe_floor_keys(
     send: &dyn Fn(Cmd) -> Call<Value>,
 ) -> impl Future<Output = Option<LongCountersReason>> + Send + use<> {
-    let trying = send(call::floor_probe());
+    let trying = send(call::floor_probe_command());
     async move {
         let Err(CallError::Rejected(error)) = trying.await else {
             return None;

@@ -4,47 +4,47 @@ use std::time::{Duration, SystemTime};
 
 use redis::Value;
 
-use super::errors::operation_error;
+use super::errors::classify_operation_error;
 use crate::error::{Cause, NodeError};
-use crate::node::connection::Pending;
+use crate::node::connection::PendingRequest;
 use crate::node::{KeyState, NodeInfo, Reply, Request, Response, Role};
 use crate::protocol::fencing::FencingToken;
 
 /// The reply that the script omits from its response. It means that the request succeeded exactly
 /// as asked.
-const SUCCESS_REPLY: &Value = &Value::Int(1);
+const IMPLIED_SUCCESS_REPLY: &Value = &Value::Int(1);
 
 /// Decodes the response to one call: a reply to each of `requests`.
-pub(super) fn decode_replies(requests: &[Pending], response: &Value) -> Vec<Response> {
+pub(super) fn decode_replies(requests: &[PendingRequest], response: &Value) -> Vec<Response> {
     if let [only] = requests
         && matches!(only.request, Request::Info { .. })
     {
         return vec![decode_reply(&only.request, response)];
     }
-    let Some(values) = script_replies(response, requests.len()) else {
+    let Some(values) = split_into_replies(response, requests.len()) else {
         return vec![Err(unexpected_response(response)); requests.len()];
     };
-    let reply = |(pending, value): (&Pending, &Value)| decode_reply(&pending.request, value);
+    let reply = |(pending, value): (&PendingRequest, &Value)| decode_reply(&pending.request, value);
     requests.iter().zip(values).map(reply).collect()
 }
 
 /// Splits `response` into the replies to `count` requests. Returns `None` unless it has exactly the
 /// form described at the top of `lock.lua`, because any request that it does not list counts as a
 /// success.
-fn script_replies(response: &Value, count: usize) -> Option<Vec<&Value>> {
+fn split_into_replies(response: &Value, count: usize) -> Option<Vec<&Value>> {
     let number = |value: &Value| match value {
         Value::Int(number) => usize::try_from(*number).ok(),
         _ => None,
     };
     if let Value::Int(negated) = response {
         let total = usize::try_from(negated.checked_neg()?).ok()?;
-        return (total == count).then(|| vec![SUCCESS_REPLY; count]);
+        return (total == count).then(|| vec![IMPLIED_SUCCESS_REPLY; count]);
     }
     let (total, unusual) = response.as_sequence()?.split_first()?;
     let (pairs, []) = unusual.as_chunks() else {
         return None;
     };
-    let mut replies = vec![SUCCESS_REPLY; count];
+    let mut replies = vec![IMPLIED_SUCCESS_REPLY; count];
     for [request, reply] in pairs {
         *replies.get_mut(number(request)?.checked_sub(1)?)? = reply;
     }
@@ -55,7 +55,7 @@ fn decode_reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
     match (request, value) {
         // Decode a list of one element as an error, because no other reply of the script has that
         // form.
-        (_, Value::Array(values)) if values.len() == 1 => Err(decode_error(&values[0])),
+        (_, Value::Array(values)) if values.len() == 1 => Err(decode_operation_error(&values[0])),
         (Request::Acquire { proposal, .. }, Value::Int(1)) => {
             Ok(Reply::Granted { token: *proposal })
         }
@@ -87,9 +87,9 @@ fn decode_reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
 }
 
 /// Decodes the error of one operation in a call.
-fn decode_error(text: &Value) -> NodeError {
+fn decode_operation_error(text: &Value) -> NodeError {
     match text {
-        Value::BulkString(text) => operation_error(&String::from_utf8_lossy(text)),
+        Value::BulkString(text) => classify_operation_error(&String::from_utf8_lossy(text)),
         other => unexpected_response(other),
     }
 }
@@ -172,15 +172,15 @@ pub(super) fn decode_info(value: &Value) -> Result<Option<NodeInfo>, NodeError> 
         max_memory: field("maxmemory")
             .and_then(|bytes| bytes.parse().ok())
             .filter(|bytes| *bytes > 0),
-        clock_ahead_ms: unix_micros.map(millis_ahead),
-        max_ttl: decode_max_ttl(max_ttl),
+        clock_ahead_ms: unix_micros.map(millis_ahead_of_local_clock),
+        max_ttl: decode_others_max_ttl(max_ttl),
         unix_micros,
     }))
 }
 
 /// Decodes the longest `max_ttl` of other clients. `None` if the user may not use its key.
-fn decode_max_ttl(value: &Value) -> Option<Duration> {
-    match (value, script_replies(value, 1).as_deref()) {
+fn decode_others_max_ttl(value: &Value) -> Option<Duration> {
+    match (value, split_into_replies(value, 1).as_deref()) {
         (Value::Nil, _) => None,
         (_, Some([Value::Int(millis)])) => decode_ttl(*millis),
         _ => Some(Duration::ZERO),
@@ -188,7 +188,7 @@ fn decode_max_ttl(value: &Value) -> Option<Duration> {
 }
 
 /// Returns how many milliseconds `micros`, a Unix time, is ahead of the local clock.
-fn millis_ahead(micros: u64) -> i64 {
+fn millis_ahead_of_local_clock(micros: u64) -> i64 {
     let ours = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)
         .unwrap_or_default();
@@ -258,18 +258,22 @@ mod tests {
         let list =
             |numbers: &[i64]| Value::Array(numbers.iter().copied().map(Value::Int).collect());
         assert_eq!(
-            script_replies(&list(&[3, 2, 0]), 3),
-            Some(vec![SUCCESS_REPLY, &Value::Int(0), SUCCESS_REPLY])
+            split_into_replies(&list(&[3, 2, 0]), 3),
+            Some(vec![
+                IMPLIED_SUCCESS_REPLY,
+                &Value::Int(0),
+                IMPLIED_SUCCESS_REPLY
+            ])
         );
         for wrong in [&[][..], &[2], &[4], &[3, 2], &[3, 0, 0], &[3, 4, 0]] {
-            assert_eq!(script_replies(&list(wrong), 3), None, "{wrong:?}");
+            assert_eq!(split_into_replies(&list(wrong), 3), None, "{wrong:?}");
         }
         assert_eq!(
-            script_replies(&Value::Int(-3), 3),
-            Some(vec![SUCCESS_REPLY; 3])
+            split_into_replies(&Value::Int(-3), 3),
+            Some(vec![IMPLIED_SUCCESS_REPLY; 3])
         );
-        assert_eq!(script_replies(&Value::Int(-2), 3), None);
-        assert_eq!(script_replies(&Value::Int(3), 3), None);
+        assert_eq!(split_into_replies(&Value::Int(-2), 3), None);
+        assert_eq!(split_into_replies(&Value::Int(3), 3), None);
     }
 
     #[test]

@@ -17,7 +17,7 @@ const KEYS_PER_SCAN: usize = 500;
 
 /// Returns the existing lock keys that start with `prefix`, using the connection from `opening`.
 /// Like all I/O, the work runs on the crate's thread. It stops when the future is dropped.
-pub(super) async fn held_keys(
+pub(super) async fn list_held_keys(
     opening: impl Future<Output = Result<RedisSession, NodeError>> + Send + 'static,
     prefix: String,
     step_timeout: Duration,
@@ -46,7 +46,7 @@ async fn scan(
     prefix: &str,
     step_timeout: Duration,
 ) -> Result<Vec<String>, NodeError> {
-    if session.is_routed() {
+    if session.is_cluster_routed() {
         let detail = "a whole cluster cannot be scanned";
         return Err(NodeError::unsent(Cause::Protocol, detail).into_lasting());
     }

@@ -9,24 +9,24 @@ use crate::protocol::resource::MAX_TTL_KEY;
 
 /// The script with its comments and indentation removed, because a server accepts at most 16 kB
 /// before the login. Line numbers are preserved.
-static SOURCE: LazyLock<String> = LazyLock::new(|| {
+static MINIFIED_SOURCE: LazyLock<String> = LazyLock::new(|| {
     let lines = include_str!("lock.lua").lines().map(str::trim_start);
     let code = lines.map(|line| if line.starts_with("--") { "" } else { line });
     code.collect::<Vec<_>>().join("\n")
 });
 
 /// The script, with the hash it is called by.
-pub(super) static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(&SOURCE));
+pub(super) static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(&MINIFIED_SOURCE));
 
 /// The script that applies every operation, for comparisons in benchmarks.
 pub fn script() -> &'static str {
-    &SOURCE
+    &MINIFIED_SOURCE
 }
 
 /// Returns the command that loads the script.
 pub(super) fn load_command() -> Cmd {
     let mut command = redis::cmd("SCRIPT");
-    command.arg("LOAD").arg(SOURCE.as_str());
+    command.arg("LOAD").arg(MINIFIED_SOURCE.as_str());
     command
 }
 
@@ -34,16 +34,19 @@ pub(super) fn load_command() -> Cmd {
 /// choose a server.
 pub(super) fn eval_load_command() -> Cmd {
     let mut command = redis::cmd("EVAL");
-    command.arg(SOURCE.as_str()).arg(1).arg(MAX_TTL_KEY);
+    command
+        .arg(MINIFIED_SOURCE.as_str())
+        .arg(1)
+        .arg(MAX_TTL_KEY);
     // An empty plan, and no floor.
     command.arg("").arg("");
     command
 }
 
 /// Turns a call by `EVALSHA` into the same call by `EVAL`, which also loads the script.
-pub(super) fn to_eval(evalsha: &Cmd) -> Cmd {
+pub(super) fn evalsha_to_eval(evalsha: &Cmd) -> Cmd {
     let mut command = redis::cmd("EVAL");
-    command.arg(SOURCE.as_str());
+    command.arg(MINIFIED_SOURCE.as_str());
     for argument in evalsha.args_iter().skip(2) {
         if let Arg::Simple(bytes) = argument {
             command.arg(bytes);

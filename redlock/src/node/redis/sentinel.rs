@@ -23,8 +23,8 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::task::AbortHandle;
 
-use self::board::Board;
-use self::follower::Follower;
+use self::board::SentinelBoard;
+use self::follower::VoteTracker;
 use super::dial::Dialer;
 use super::session::RedisSession;
 use super::url::sentinel::SentinelUrl;
@@ -32,26 +32,29 @@ use crate::background;
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::Warning;
-use crate::node::connection::{Progress, Step};
+use crate::node::connection::{ConnectProgress, ConnectStep};
 
 /// The Sentinels of one node. They are polled from the first connection until this value is
 /// dropped.
 pub(super) struct Sentinels {
-    board: Arc<Board>,
+    board: Arc<SentinelBoard>,
     tasks: OnceLock<Vec<AbortHandle>>,
 }
 
 impl Sentinels {
     pub(super) fn new(url: SentinelUrl, dialer: Arc<Dialer>) -> Self {
         Self {
-            board: Arc::new(Board::new(url, dialer)),
+            board: Arc::new(SentinelBoard::new(url, dialer)),
             tasks: OnceLock::new(),
         }
     }
 
     /// Connects to the primary.
-    pub(super) async fn connect(&self, progress: &Progress) -> Result<RedisSession, NodeError> {
-        progress.start_step(Step::Discovery);
+    pub(super) async fn connect(
+        &self,
+        progress: &ConnectProgress,
+    ) -> Result<RedisSession, NodeError> {
+        progress.start_step(ConnectStep::Discovery);
         self.tasks.get_or_init(|| {
             let ask = |number| poll::poll_forever(Arc::clone(&self.board), number);
             let asking = (0..self.board.url.sentinels.len()).map(ask);
@@ -60,8 +63,8 @@ impl Sentinels {
         });
         let (mut session, choice) = discovery::connect_to_primary(&self.board, progress).await?;
         let (primary, following) =
-            Follower::start(Arc::clone(&self.board), choice, session.sender());
-        session.follow(primary, following);
+            VoteTracker::start(Arc::clone(&self.board), choice, session.sender());
+        session.follow_sentinel_primary(primary, following);
         Ok(session)
     }
 

@@ -20,7 +20,9 @@ use super::dialect::{Dialect, ProtocolNegotiator};
 use super::socket::ResetFlag;
 use super::{call, errors, permissions, reply, script, wrong_server};
 use crate::error::{Cause, NodeError};
-use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
+use crate::node::connection::{
+    Call, CallError, CallLimits, ConnectProgress, Notice, PendingRequest, Session,
+};
 use crate::node::primary::Primary;
 use crate::node::{LongCountersReason, NodeInfo, Request, Response};
 
@@ -69,13 +71,13 @@ impl RedisSession {
     pub(super) async fn open(
         dialer: &Dialer,
         info: &ConnectionInfo,
-        progress: &Progress,
+        progress: &ConnectProgress,
     ) -> Result<Self, NodeError> {
         let (sender, events) = unbounded_channel();
         let negotiator = ProtocolNegotiator {
             dialer,
             info,
-            config: connection_config(),
+            config: config_without_timeouts(),
             progress,
         };
         let connected = negotiator.connect(sender).await;
@@ -89,7 +91,7 @@ impl RedisSession {
         ) = connected.map_err(|error| {
             // Mask the password, because a server may echo the login in its error.
             let secret = info.redis_settings().password();
-            let failure = errors::node_error(&error, secret, false).into_unsent();
+            let failure = errors::to_redacted_node_error(&error, secret, false).into_unsent();
             let failure =
                 errors::with_connect_advice(failure, &error, progress.current(), info.addr());
             wrong_server::with_sentinel_advice(failure, info.addr())
@@ -118,7 +120,7 @@ impl RedisSession {
     /// Wraps a connection whose `send` routes each command to the server that owns its key. The
     /// `upkeep` task runs for as long as the session, and sets the flag it is given if there are
     /// several shards.
-    pub(super) fn routed<U: Future<Output = ()> + Send + 'static>(
+    pub(super) fn with_cluster_routing<U: Future<Output = ()> + Send + 'static>(
         send: impl Fn(Cmd) -> Call<Value> + Send + Sync + 'static,
         upkeep: impl FnOnce(Arc<AtomicBool>) -> U,
     ) -> Self {
@@ -153,7 +155,7 @@ impl RedisSession {
     /// Notes that Sentinels have named the server. The task `following` keeps the status of
     /// `primary` up to date.
     #[cfg(feature = "sentinel")]
-    pub(super) fn follow(
+    pub(super) fn follow_sentinel_primary(
         &mut self,
         primary: Primary,
         following: impl Future<Output = ()> + Send + 'static,
@@ -185,14 +187,14 @@ impl RedisSession {
     }
 
     /// Whether the connection leads to a whole cluster.
-    pub(super) fn is_routed(&self) -> bool {
+    pub(super) fn is_cluster_routed(&self) -> bool {
         self.is_routed
     }
 }
 
 /// Returns a configuration with the redis crate's timeouts turned off. If a request timed out
 /// there, we would no longer know the order of requests on the node.
-pub(super) fn connection_config() -> AsyncConnectionConfig {
+pub(super) fn config_without_timeouts() -> AsyncConnectionConfig {
     let config = AsyncConnectionConfig::new()
         .set_connection_timeout(None)
         .set_response_timeout(None);
@@ -216,9 +218,10 @@ fn command_sender(connection: MultiplexedConnection, address: &ConnectionAddr) -
             match response {
                 Ok(value) => Ok(value),
                 // Box this rare case, so that it does not enlarge the future of every call.
-                Err(error) => {
-                    Err(Box::pin(wrong_server::call_error(error, connection, &address)).await)
-                }
+                Err(error) => Err(Box::pin(wrong_server::classify_call_error_by_role(
+                    error, connection, &address,
+                ))
+                .await),
             }
         }))
     })
@@ -234,7 +237,7 @@ impl Session for RedisSession {
         if self.is_routed {
             // On a cluster, only check the permissions. `SCRIPT LOAD` would need every shard to be
             // healthy, so each shard gets the script with its first call instead.
-            self.missing_permission = permissions::check_commands(&*self.send).await;
+            self.missing_permission = permissions::probe_required_commands(&*self.send).await;
             return Ok(None);
         }
         let (loaded, info) = match self.dialect {
@@ -244,11 +247,11 @@ impl Session for RedisSession {
             }
             Dialect::Resp3 | Dialect::Resp2 => {
                 match self.send_handshake(script::load_command(), max_ttl).await {
-                    (loaded, info) if is_never_allowed(&loaded) => {
+                    (loaded, info) if is_unknown_or_forbidden_command(&loaded) => {
                         let (evaluated, later_info) = self
                             .send_handshake(script::eval_load_command(), max_ttl)
                             .await;
-                        if is_never_allowed(&evaluated) {
+                        if is_unknown_or_forbidden_command(&evaluated) {
                             (loaded, info)
                         } else {
                             (evaluated, later_info)
@@ -298,7 +301,7 @@ impl Session for RedisSession {
         self.without_floor
     }
 
-    fn call(&mut self, requests: &[Pending], time: Option<u64>) -> Call<Value> {
+    fn call(&mut self, requests: &[PendingRequest], time: Option<u64>) -> Call<Value> {
         let floor = match self.without_floor {
             Some(_) => FloorMode::Ignored,
             None => time.map_or(FloorMode::Obeyed, FloorMode::Raised),
@@ -311,12 +314,12 @@ impl Session for RedisSession {
             NoticeMode::Published
         };
         match requests.first().map(|pending| &pending.request) {
-            Some(Request::Info { max_ttl }) => self.send_info(*max_ttl),
-            _ => (self.send)(call::encode(requests, floor, notices)),
+            Some(Request::Info { max_ttl }) => self.send_info_and_report_max_ttl(*max_ttl),
+            _ => (self.send)(call::encode_script_call(requests, floor, notices)),
         }
     }
 
-    fn decode_replies(requests: &[Pending], response: Value) -> Vec<Response> {
+    fn decode_replies(requests: &[PendingRequest], response: Value) -> Vec<Response> {
         reply::decode_replies(requests, &response)
     }
 
@@ -345,7 +348,7 @@ impl Session for RedisSession {
                 .await;
             responses
                 .and_then(|responses| Value::Array(responses).extract_error())
-                .map_err(|error| errors::call_error(&error, false))
+                .map_err(|error| errors::classify_call_error(&error, false))
         }))
     }
 
@@ -387,7 +390,7 @@ impl Session for RedisSession {
     }
 
     fn discard_undelivered(&mut self) {
-        self.reset.request();
+        self.reset.request_reset_on_close();
     }
 }
 
@@ -395,7 +398,7 @@ impl Session for RedisSession {
 type CallResult = Result<Value, CallError>;
 
 /// Whether the server lacks the command, or the user may not run it.
-pub(super) fn is_never_allowed(response: &CallResult) -> bool {
+pub(super) fn is_unknown_or_forbidden_command(response: &CallResult) -> bool {
     matches!(response, Err(CallError::Rejected(error)) if error.is_lasting())
 }
 
@@ -408,10 +411,10 @@ impl RedisSession {
         max_ttl: Option<Duration>,
     ) -> (CallResult, CallResult) {
         let loading = (self.send)(load);
-        let asking = self.send_info(max_ttl);
-        let checking = permissions::check_commands(&*self.send);
+        let asking = self.send_info_and_report_max_ttl(max_ttl);
+        let checking = permissions::probe_required_commands(&*self.send);
         let trying = OptionFuture::from(self.probe_notices());
-        let checking_floor = permissions::check_floor_keys(&*self.send);
+        let checking_floor = permissions::probe_floor_keys(&*self.send);
         let (loaded, info, missing_permission, publishes, without_floor) =
             join5(loading, asking, checking, trying, checking_floor).await;
         self.missing_permission = missing_permission;
@@ -434,22 +437,24 @@ impl RedisSession {
         );
         Some(async move {
             let (subscribed, _, published) = trying.await;
-            !is_never_allowed(&subscribed) && !is_never_allowed(&published)
+            !is_unknown_or_forbidden_command(&subscribed)
+                && !is_unknown_or_forbidden_command(&published)
         })
     }
 
     /// Sends `INFO`, and reports this client's longest lease to the server. The response is nil if
     /// the user may not run `INFO`, and on a cluster, where any of the servers could respond.
-    fn send_info(&self, max_ttl: Option<Duration>) -> Call<Value> {
-        if self.is_routed() {
+    fn send_info_and_report_max_ttl(&self, max_ttl: Option<Duration>) -> Call<Value> {
+        if self.is_cluster_routed() {
             return Box::pin(std::future::ready(Ok(Value::Nil)));
         }
         let asking: Call<Value> = match self.dialect {
             Dialect::KeysOnly => Box::pin(std::future::ready(Ok(Value::Nil))),
             Dialect::Resp3 | Dialect::Resp2 => (self.send)(redis::cmd("INFO")),
         };
-        let reporting =
-            OptionFuture::from(max_ttl.map(|max_ttl| (self.send)(call::report_max_ttl(max_ttl))));
+        let reporting = OptionFuture::from(
+            max_ttl.map(|max_ttl| (self.send)(call::report_max_ttl_command(max_ttl))),
+        );
         Box::pin(async move {
             let (info, reported) = join(asking, reporting).await;
             let reported = match reported {

@@ -25,7 +25,7 @@ pub(super) struct ResettableSocket {
 pub(super) struct ResetFlag(Arc<AtomicBool>);
 
 impl ResetFlag {
-    pub(super) fn request(&self) {
+    pub(super) fn request_reset_on_close(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 }

@@ -9,7 +9,7 @@ use tokio::sync::{Semaphore, oneshot};
 
 /// The maximum number of threads for one step of one node. A blocked thread cannot be stopped, so
 /// without a limit, every attempt would leave another one behind.
-const MAX_THREADS: usize = 4;
+const MAX_THREADS_PER_STEP: usize = 4;
 
 /// A bounded number of threads.
 #[derive(Clone)]
@@ -17,7 +17,7 @@ pub(super) struct BlockingThreads(Arc<Semaphore>);
 
 impl BlockingThreads {
     pub(super) fn new() -> Self {
-        Self(Arc::new(Semaphore::new(MAX_THREADS)))
+        Self(Arc::new(Semaphore::new(MAX_THREADS_PER_STEP)))
     }
 
     /// Waits for a free thread, and runs `work` and its future there. If the caller stops waiting,
@@ -59,12 +59,12 @@ mod tests {
     async fn work_that_blocks_takes_a_bounded_number_of_threads() {
         let (threads, gate) = (BlockingThreads::new(), Arc::new(RwLock::new(())));
         let closed = gate.write().unwrap();
-        for _ in 0..10 * MAX_THREADS {
+        for _ in 0..10 * MAX_THREADS_PER_STEP {
             let gate = Arc::clone(&gate);
             let abandoned = threads.run(async move || drop(gate.read())).now_or_never();
             assert!(abandoned.is_none());
         }
-        assert_eq!(Arc::strong_count(&gate) - 1, MAX_THREADS);
+        assert_eq!(Arc::strong_count(&gate) - 1, MAX_THREADS_PER_STEP);
         drop(closed);
     }
 }

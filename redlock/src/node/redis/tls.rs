@@ -20,7 +20,7 @@ use super::threads::BlockingThreads;
 use super::url;
 use crate::background;
 use crate::error::ConfigError;
-use crate::node::UNVERIFIED_WARNING;
+use crate::node::UNVERIFIED_CERTIFICATE_WARNING;
 
 const NO_PROVIDER_MESSAGE: &str = "rustls has no crypto provider; call `install_default()` on \
     your provider first, or enable the feature `tls` of the crate `redlock`";
@@ -81,19 +81,19 @@ impl TlsSettings {
 
     /// Rereads the certificate files on one of `threads`. Keeps the previous certificates if the
     /// files are unusable, for example while they are being renewed.
-    pub(super) async fn reload(&self, threads: &BlockingThreads) {
+    pub(super) async fn reload_certificate_files(&self, threads: &BlockingThreads) {
         let last = self.credentials.lock().pem.clone();
         let Some(last) = last.filter(|_| !self.files.is_empty()) else {
             return;
         };
         let files = self.files.clone();
-        let reading = threads.run(async move || Credentials::parse(files.read(&last)));
+        let reading = threads.run(async move || Credentials::parse(files.read_or_keep_last(&last)));
         if let Ok(Ok(credentials)) = reading.await {
             *self.credentials.lock() = credentials;
         }
     }
 
-    pub(super) fn is_unverified(&self) -> bool {
+    pub(super) fn skips_certificate_check(&self) -> bool {
         self.is_unverified.load(Ordering::Relaxed)
     }
 
@@ -102,7 +102,9 @@ impl TlsSettings {
         let is_insecure = matches!(address, ConnectionAddr::TcpTls { insecure: true, .. });
         if is_insecure && !self.is_unverified.swap(true, Ordering::Relaxed) {
             let node = url::node_name(address);
-            background::log(move || tracing::warn!(%node, "{UNVERIFIED_WARNING}"));
+            background::log_without_blocking(
+                move || tracing::warn!(%node, "{UNVERIFIED_CERTIFICATE_WARNING}"),
+            );
         }
     }
 
@@ -167,20 +169,20 @@ impl TlsFiles {
 
     /// Returns the current contents of the files. If a file cannot be read, its contents are taken
     /// from `last`.
-    fn read(&self, last: &TlsCertificates) -> TlsCertificates {
+    fn read_or_keep_last(&self, last: &TlsCertificates) -> TlsCertificates {
         let client = last.client_tls.as_ref().map(|last| ClientTlsConfig {
-            client_cert: read_or(self.cert.as_deref(), &last.client_cert),
-            client_key: read_or(self.key.as_deref(), &last.client_key),
+            client_cert: read_file_or_last(self.cert.as_deref(), &last.client_cert),
+            client_key: read_file_or_last(self.key.as_deref(), &last.client_key),
         });
         let root = last.root_cert.as_deref();
         TlsCertificates {
             client_tls: client,
-            root_cert: root.map(|last| read_or(self.cacert.as_deref(), last)),
+            root_cert: root.map(|last| read_file_or_last(self.cacert.as_deref(), last)),
         }
     }
 }
 
-fn read_or(path: Option<&Path>, last: &[u8]) -> Vec<u8> {
+fn read_file_or_last(path: Option<&Path>, last: &[u8]) -> Vec<u8> {
     // Read only regular files again. A pipe can be read only once, and opening it again may block.
     let file = path.filter(|path| path.is_file());
     let content = file.and_then(|path| std::fs::read(path).ok());
@@ -198,7 +200,7 @@ fn crypto_provider() -> RedisResult<Arc<CryptoProvider>> {
 /// Installs a process-wide provider, unless there already is one. Only connections that the redis
 /// crate opens need this. That crate would otherwise make rustls install a provider itself, which
 /// panics if several are compiled in.
-pub(super) fn install_provider() -> RedisResult<()> {
+pub(super) fn install_provider_if_missing() -> RedisResult<()> {
     // Ignore the error, which only means that the process has a provider already.
     let _ = Arc::unwrap_or_clone(crypto_provider()?).install_default();
     Ok(())

@@ -10,18 +10,18 @@ mod text;
 use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo};
 use url::{Position, Url};
 
-use self::text::{are_addresses, masked, scheme};
 pub use self::text::{has_tls, mask_urls, split_urls};
+use self::text::{is_unambiguous_address_list, masked, scheme};
 use crate::error::ConfigError;
-use crate::protocol::resource::shorten;
+use crate::protocol::resource::truncate_for_message;
 
-const EXPECTED_FORM: &str = "expected redis://[user:password@]host[:port][/db]";
+const EXPECTED_SERVER_URL_MESSAGE: &str = "expected redis://[user:password@]host[:port][/db]";
 const CLUSTER_FORM: &str = "redis+cluster://[user:password@]host[:port][,host[:port]…]";
 const SENTINEL_FORM: &str =
     "redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/database]";
-const ENCODING_ADVICE: &str = "in the user name and password, write `/` as %2F, `?` as %3F, `#` as \
+const PERCENT_ENCODING_ADVICE: &str = "in the user name and password, write `/` as %2F, `?` as %3F, `#` as \
     %23, `@` as %40 and `%` as %25";
-const ONLY_INSECURE_MESSAGE: &str = "only `#insecure` may follow the address";
+const UNKNOWN_FRAGMENT_MESSAGE: &str = "only `#insecure` may follow the address";
 const SEVERAL_HOSTS_MESSAGE: &str = "each URL in a list must start with redis:// or rediss://; \
     only redis+cluster:// and redis+sentinel:// take several hosts";
 
@@ -81,7 +81,7 @@ impl ClusterUrl {
             return Err("the URL has a parameter, but a cluster takes none".to_owned());
         }
         Ok(Self {
-            name: parts.name(),
+            name: parts.scheme_and_hosts(),
             seeds: parts.servers()?,
         })
     }
@@ -91,7 +91,8 @@ impl ClusterUrl {
 pub(super) fn parse(url: &str) -> Result<ServerUrl, ConfigError> {
     let info = parse_connection_info(url)
         .map_err(|reason| invalid_url(url, suggest_supported_form(url).unwrap_or(reason)))?;
-    let warning = parameters::check(url, &info).map_err(|reason| invalid_url(url, reason))?;
+    let warning = parameters::check_for_conflicts_and_ignored(url, &info)
+        .map_err(|reason| invalid_url(url, reason))?;
     Ok(ServerUrl { info, warning })
 }
 
@@ -134,21 +135,22 @@ fn parse_connection_info(url: &str) -> Result<ConnectionInfo, String> {
     // Report only the kind of error, because the parser's message may quote the URL with its
     // password.
     url.into_connection_info()
-        .map_err(|error| format!("{}; {EXPECTED_FORM}", error.category()))
+        .map_err(|error| format!("{}; {EXPECTED_SERVER_URL_MESSAGE}", error.category()))
 }
 
 /// Catches mistakes that the redis crate would not explain, or would treat as part of a host name.
 fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
     if url.is_empty() {
-        return Err(format!("the URL is empty; {EXPECTED_FORM}"));
+        return Err(format!("the URL is empty; {EXPECTED_SERVER_URL_MESSAGE}"));
     }
-    check_bare_hosts(url)?;
+    reject_hosts_without_scheme(url)?;
     let encoding = if url.contains('@') {
-        format!("; {ENCODING_ADVICE}")
+        format!("; {PERCENT_ENCODING_ADVICE}")
     } else {
         String::new()
     };
-    let parsed = Url::parse(url).map_err(|error| format!("{error}; {EXPECTED_FORM}{encoding}"))?;
+    let parsed = Url::parse(url)
+        .map_err(|error| format!("{error}; {EXPECTED_SERVER_URL_MESSAGE}{encoding}"))?;
     match parsed.scheme() {
         "unix" | "redis+unix" | "valkey+unix" => return Ok(()),
         "rediss" | "valkeys" if !has_tls => {
@@ -156,12 +158,12 @@ fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
         }
         "redis" | "valkey" | "rediss" | "valkeys" => {}
         // Do not quote the scheme if the URL lacks `://`, because the text may be `user:password`.
-        _ if scheme(url).is_none() => return Err(EXPECTED_FORM.to_owned()),
+        _ if scheme(url).is_none() => return Err(EXPECTED_SERVER_URL_MESSAGE.to_owned()),
         other => {
             return Err(format!(
                 "unknown scheme `{}`; expected redis://, redis+cluster://, redis+sentinel://, the \
                  same with rediss for TLS, or unix://",
-                shorten(other)
+                truncate_for_message(other)
             ));
         }
     }
@@ -175,7 +177,7 @@ fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
             .fragment()
             .is_some_and(|fragment| fragment != "insecure")
     {
-        return Err(ONLY_INSECURE_MESSAGE.to_owned());
+        return Err(UNKNOWN_FRAGMENT_MESSAGE.to_owned());
     }
     match parsed.host_str() {
         Some(host) if host.contains(',') => Err(SEVERAL_HOSTS_MESSAGE.to_owned()),
@@ -184,8 +186,8 @@ fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
 }
 
 /// Finds hosts that lack their scheme, as in `a:6379,b:6379` and `redis://a:6379,b:6379`.
-fn check_bare_hosts(url: &str) -> Result<(), String> {
-    if are_addresses(url) {
+fn reject_hosts_without_scheme(url: &str) -> Result<(), String> {
+    if is_unambiguous_address_list(url) {
         let urls = url
             .split(',')
             .map(|host| format!("redis://{}", host.trim()));
@@ -195,7 +197,7 @@ fn check_bare_hosts(url: &str) -> Result<(), String> {
     if let Some(("redis" | "rediss" | "valkey" | "valkeys", rest)) = url.split_once("://") {
         let authority = rest.split(['/', '?', '#']).next().unwrap_or(rest);
         let hosts = authority.rsplit('@').next().unwrap_or(authority);
-        if hosts.contains(',') && are_addresses(hosts) {
+        if hosts.contains(',') && is_unambiguous_address_list(hosts) {
             return Err(SEVERAL_HOSTS_MESSAGE.to_owned());
         }
     }

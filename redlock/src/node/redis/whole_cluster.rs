@@ -32,22 +32,22 @@ use super::dial::Dialer;
 use super::hosts::{Address, HostFailure, combine_failures};
 use super::session::RedisSession;
 use crate::error::{Cause, NodeError};
-use crate::node::connection::{CallError, Progress, Step};
+use crate::node::connection::{CallError, ConnectProgress, ConnectStep};
 
 /// How long a nearby primary may take to connect before the client carries on without it. Calls to
 /// that primary then fail until it has connected.
 const PRIMARY_CONNECT_TIMEOUT: Duration = Duration::from_millis(250);
 /// The minimum time between two reloads of the slot map.
-const MIN_RELOAD_INTERVAL: Duration = Duration::from_millis(250);
+const MIN_SLOT_RELOAD_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a reload waits for one host before it also asks the next. It gives up after
-/// [`RELOAD_TIMEOUT`].
-const NEXT_HOST_DELAY: Duration = Duration::from_millis(20);
-const RELOAD_TIMEOUT: Duration = Duration::from_secs(1);
+/// [`SLOT_RELOAD_TIMEOUT`].
+const ASK_NEXT_HOST_DELAY: Duration = Duration::from_millis(20);
+const SLOT_RELOAD_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often the known node ids are refreshed while no call fails. The client must learn about a
 /// new replica before that replica takes over, and must forget a server that has left.
-const ID_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+const NODE_ID_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
-const ANNOUNCE_ADVICE: &str = "if the server works, the cluster may announce an address that \
+const ANNOUNCED_ADDRESS_ADVICE: &str = "if the server works, the cluster may announce an address that \
     clients cannot reach (cluster-announce-ip, cluster-announce-port)";
 
 /// The connections to a cluster.
@@ -59,11 +59,11 @@ struct Router {
     home: Arc<Host>,
     slots: Mutex<SlotMap>,
     /// The result of the latest reload. The mutex is held while a reload is running.
-    last_reload: tokio::sync::Mutex<Option<ReloadResult>>,
+    last_reload: tokio::sync::Mutex<Option<SlotReloadResult>>,
 }
 
 #[derive(Clone, Copy)]
-struct ReloadResult {
+struct SlotReloadResult {
     ended_at: Instant,
     /// Whether a server of the cluster reported the slots.
     has_succeeded: bool,
@@ -76,9 +76,9 @@ type SendResult = Result<RedisResult<Value>, CallError>;
 pub(super) async fn connect(
     cluster: Arc<Cluster>,
     dialer: Arc<Dialer>,
-    progress: &Progress,
+    progress: &ConnectProgress,
 ) -> Result<RedisSession, NodeError> {
-    progress.start_step(Step::Discovery);
+    progress.start_step(ConnectStep::Discovery);
     let started_at = Instant::now();
     let (hosts, EntryPoint { home, slots }) = cluster.discover(&dialer, progress).await?;
     let router = Arc::new(Router {
@@ -91,22 +91,23 @@ pub(super) async fn connect(
     });
     router.connect_to_primaries(started_at, progress).await?;
     let for_upkeep = Arc::clone(&router);
-    Ok(RedisSession::routed(
+    Ok(RedisSession::with_cluster_routing(
         move |command| Box::pin(Arc::clone(&router).send(command)),
-        |is_sharded| for_upkeep.refresh_periodically(is_sharded),
+        |is_sharded| for_upkeep.refresh_node_ids_periodically(is_sharded),
     ))
 }
 
 impl Router {
     /// Keeps the known ids fresh, even while no call fails.
-    async fn refresh_periodically(self: Arc<Self>, is_sharded: Arc<AtomicBool>) {
+    async fn refresh_node_ids_periodically(self: Arc<Self>, is_sharded: Arc<AtomicBool>) {
         loop {
             is_sharded.store(self.primaries().len() > 1, Ordering::Relaxed);
-            sleep(ID_REFRESH_INTERVAL).await;
+            sleep(NODE_ID_REFRESH_INTERVAL).await;
             // Commit to this cluster only now, because only a connection that is in use lives this
             // long. A spare connection that found another cluster may have been discarded, because
             // the known cluster came back in time.
-            self.cluster.stay_with(self.hosts.identity(), &self.dialer);
+            self.cluster
+                .pin_to_identity(self.hosts.identity(), &self.dialer);
             // Discard the fetched slot map. Ours is working, and the server that responds may be
             // out of date.
             self.fetch_slots(Some(&self.home)).await;
@@ -119,15 +120,15 @@ impl Router {
     async fn connect_to_primaries(
         &self,
         started_at: Instant,
-        progress: &Progress,
+        progress: &ConnectProgress,
     ) -> Result<(), NodeError> {
         let primaries = self.primaries();
         let names: Vec<_> = primaries
             .iter()
             .map(|primary| primary.address().to_string())
             .collect();
-        progress.set_explanation(format!(
-            "no primary responds at {}; {ANNOUNCE_ADVICE}",
+        progress.set_timeout_message(format!(
+            "no primary responds at {}; {ANNOUNCED_ADDRESS_ADVICE}",
             names.join(", ")
         ));
         let connect = async |primary: &Arc<Host>| {
@@ -149,31 +150,33 @@ impl Router {
                 Err(failure) => failures.push(failure),
             }
         }
-        Err(self.with_advice(combine_failures(&failures)))
+        Err(self.with_announced_address_advice(combine_failures(&failures)))
     }
 
     async fn send(self: Arc<Self>, command: Cmd) -> Result<Value, CallError> {
         let response = match cluster::slot_of(&command) {
             Some(slot) => self.send_to_shard(slot, &command).await,
-            None if cluster::loads_script(&command) => Box::pin(self.send_to_all(&command)).await,
+            None if cluster::is_script_load_command(&command) => {
+                Box::pin(self.send_to_all_primaries(&command)).await
+            }
             None => self.send_to_host(&self.home, &command).await,
         };
-        response?.map_err(|error| cluster::call_error(&error, &command))
+        response?.map_err(|error| cluster::classify_shard_error(&error, &command))
     }
 
     /// Sends `command` to the primary of `slot`. Retries once if the command did not run and the
     /// slot turns out to belong to another server.
     async fn send_to_shard(&self, slot: u16, command: &Cmd) -> SendResult {
-        let first = self.owner(slot);
+        let first = self.slot_owner_or_home(slot);
         let attempt = self.send_to_host(&first, command).await;
         if matches!(attempt, Ok(Ok(_))) {
             return attempt;
         }
         // Box this rare case, so that it does not enlarge the future of every call.
-        Box::pin(self.reroute(slot, command, first, attempt)).await
+        Box::pin(self.reload_slots_and_retry_if_moved(slot, command, first, attempt)).await
     }
 
-    async fn reroute(
+    async fn reload_slots_and_retry_if_moved(
         &self,
         slot: u16,
         command: &Cmd,
@@ -195,7 +198,7 @@ impl Router {
             Err(CallError::Rejected(_)) => self.reload_slots(None).await,
             _ => return attempt,
         };
-        let second = self.owner(slot);
+        let second = self.slot_owner_or_home(slot);
         match attempt {
             _ if !Arc::ptr_eq(&first, &second) => self.send_to_host(&second, command).await,
             // The whole cluster may have been replaced. Report the shard as silent, which makes the
@@ -208,7 +211,7 @@ impl Router {
     }
 
     /// Sends `command` to every primary, and returns the most successful response.
-    async fn send_to_all(&self, command: &Cmd) -> SendResult {
+    async fn send_to_all_primaries(&self, command: &Cmd) -> SendResult {
         let primaries = self.primaries();
         let attempts = join_all(
             primaries
@@ -224,13 +227,15 @@ impl Router {
     async fn send_to_host(&self, host: &Host, command: &Cmd) -> SendResult {
         let unreachable = |error| {
             let failure = HostFailure::new("primary", host.info(), error);
-            self.with_advice(combine_failures(&[failure]))
+            self.with_announced_address_advice(combine_failures(&[failure]))
         };
         match host
             .connection_within(PRIMARY_CONNECT_TIMEOUT.max(self.dialer.node_timeout()))
             .await
         {
-            Some(Ok(mut connection)) => Ok(cluster::send_to_shard(&mut connection, command).await),
+            Some(Ok(mut connection)) => {
+                Ok(cluster::send_loading_script_if_missing(&mut connection, command).await)
+            }
             Some(Err(error)) => Err(CallError::Rejected(unreachable(error))),
             None => {
                 let error = NodeError::new(Cause::Refused, "it does not respond");
@@ -240,10 +245,10 @@ impl Router {
     }
 
     /// Reloads the slot map after an error, unless it has just been reloaded.
-    async fn reload_slots(&self, informed: Option<&Arc<Host>>) -> ReloadResult {
+    async fn reload_slots(&self, informed: Option<&Arc<Host>>) -> SlotReloadResult {
         let mut last_reload = self.last_reload.lock().await;
         if let Some(recent) =
-            last_reload.filter(|reload| reload.ended_at.elapsed() < MIN_RELOAD_INTERVAL)
+            last_reload.filter(|reload| reload.ended_at.elapsed() < MIN_SLOT_RELOAD_INTERVAL)
         {
             return recent;
         }
@@ -253,7 +258,7 @@ impl Router {
             self.hosts.retain(slots.members());
             *self.slots.lock() = slots;
         }
-        *last_reload.insert(ReloadResult {
+        *last_reload.insert(SlotReloadResult {
             ended_at: Instant::now(),
             has_succeeded,
         })
@@ -262,7 +267,7 @@ impl Router {
     /// Fetches the slot map from whichever server of the cluster provides it first, starting with
     /// the `informed` host.
     async fn fetch_slots(&self, informed: Option<&Arc<Host>>) -> Option<SlotMap> {
-        let mut hosts = self.hosts.with_seeds(self.slots.lock().members());
+        let mut hosts = self.hosts.hosts_at_then_seeds(self.slots.lock().members());
         // Vary the order, so that one host that is out of date does not win each time.
         hosts.shuffle(&mut rand::rng());
         let in_turn = (0..)
@@ -270,12 +275,12 @@ impl Router {
             .map(|(turn, host)| {
                 Box::pin(async move {
                     if turn > 0 {
-                        sleep(NEXT_HOST_DELAY * turn).await;
+                        sleep(ASK_NEXT_HOST_DELAY * turn).await;
                     }
                     host.fetch_slots().await
                 })
             });
-        let (slots, _) = timeout(RELOAD_TIMEOUT, select_ok(in_turn))
+        let (slots, _) = timeout(SLOT_RELOAD_TIMEOUT, select_ok(in_turn))
             .await
             .ok()?
             .ok()?;
@@ -284,7 +289,7 @@ impl Router {
 
     /// Returns the primary of `slot`. If the slot has none, returns the home server, because any
     /// server can report that error.
-    fn owner(&self, slot: u16) -> Arc<Host> {
+    fn slot_owner_or_home(&self, slot: u16) -> Arc<Host> {
         match self.slots.lock().owner(slot) {
             Some(address) => self.hosts.get_or_add(address),
             None => Arc::clone(&self.home),
@@ -301,9 +306,9 @@ impl Router {
 
     /// Adds a hint about why a primary may be unreachable. Omits it if the cluster seems to have
     /// been replaced, because lock errors then give that reason instead.
-    fn with_advice(&self, error: NodeError) -> NodeError {
+    fn with_announced_address_advice(&self, error: NodeError) -> NodeError {
         if *error.cause() == Cause::Refused && !self.cluster.warnings.has_foreign_host() {
-            error.with_advice(ANNOUNCE_ADVICE)
+            error.with_advice(ANNOUNCED_ADDRESS_ADVICE)
         } else {
             error
         }

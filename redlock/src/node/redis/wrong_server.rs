@@ -12,13 +12,13 @@ use crate::node::connection::CallError;
 /// `MOVED` can mean two things, so this asks the server for its role. From a primary, it means that
 /// the server is only one part of a cluster, which is a lasting error. A replica is usually the old
 /// primary after a failover, so a new connection may lead to the new one.
-pub(super) async fn call_error(
+pub(super) async fn classify_call_error_by_role(
     error: RedisError,
     mut connection: MultiplexedConnection,
     address: &ConnectionAddr,
 ) -> CallError {
     if error.code() != Some("MOVED") {
-        return errors::call_error(&error, false);
+        return errors::classify_call_error(&error, false);
     }
     for command in introspect::role_commands() {
         let response = connection.req_packed_command(&command).await;
@@ -27,12 +27,12 @@ pub(super) async fn call_error(
                 return CallError::Rejected(NodeError::new(Cause::Replica, error.to_string()));
             }
             Ok(_) => break,
-            Err(other) if errors::node_error(&other, None, false).is_lasting() => {}
-            Err(other) => return errors::call_error(&other, false),
+            Err(other) if errors::to_redacted_node_error(&other, None, false).is_lasting() => {}
+            Err(other) => return errors::classify_call_error(&other, false),
         }
     }
     let advice = format!("write {}", url::url_with_kind("cluster", address));
-    CallError::Rejected(errors::node_error(&error, None, false).with_advice(&advice))
+    CallError::Rejected(errors::to_redacted_node_error(&error, None, false).with_advice(&advice))
 }
 
 /// Fails if the server at `address` is a Sentinel. `response` is its `INFO`, or a list that starts
@@ -43,7 +43,7 @@ pub(super) fn reject_sentinel(response: &Value, address: &ConnectionAddr) -> Res
     if !introspect::is_sentinel(info) {
         return Ok(());
     }
-    let services = introspect::services(info);
+    let services = introspect::sentinel_service_names(info);
     let service = match &services[..] {
         [only] => only,
         _ => "SERVICE",

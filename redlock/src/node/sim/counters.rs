@@ -8,12 +8,12 @@ use crate::failpoint::planted;
 use crate::protocol::fencing::{FencingToken, granted_token, raised_counter};
 
 /// How long the floor's timer runs. Each time it runs out, the floor rises to the high-water mark.
-const TIMER_TTL: Duration = Duration::from_secs(50);
+const FLOOR_TIMER_TTL: Duration = Duration::from_secs(50);
 /// How much longer than its lock key a short counter lives.
 const SHORT_COUNTER_EXTRA_TTL: Duration = Duration::from_secs(60);
 /// A token raises the high-water mark only if it is less than this far above the time of day or the
 /// floor.
-const MAX_MARK_LEAD_MICROS: u64 = 1_000_000;
+const MAX_HIGH_WATER_MARK_LEAD_MICROS: u64 = 1_000_000;
 
 /// The counters of one node. Times are by the node's clock.
 #[derive(Default)]
@@ -63,7 +63,7 @@ impl Counters {
             if !planted("timer-leaves-floor") {
                 self.floor = self.high_mark;
             }
-            self.timer = now + TIMER_TTL;
+            self.timer = now + FLOOR_TIMER_TTL;
             self.stored.retain(|_, (_, expires)| *expires > now);
         }
         self.high_mark = self.high_mark.max(time);
@@ -83,7 +83,7 @@ impl Counters {
 
     /// Returns the top of `span` tokens that are above the floor and above `counter`, and at least
     /// `proposal`.
-    pub(super) fn grant(
+    pub(super) fn top_token_to_grant(
         &self,
         counter: &str,
         proposal: FencingToken,
@@ -100,7 +100,7 @@ impl Counters {
 
     /// Raises the high-water mark in the same way as the script does for a writer, where it chooses
     /// the counters' ttl before it has read them.
-    pub(super) fn expect_grant(&mut self, proposal: FencingToken, span: u32) {
+    pub(super) fn raise_mark_ahead_of_grant(&mut self, proposal: FencingToken, span: u32) {
         if let Some(token) = granted_token(Some(self.floor()), proposal, span) {
             self.try_cover_with_mark(token);
         }
@@ -136,7 +136,7 @@ impl Counters {
         let Some(time) = self.call.time else {
             return false;
         };
-        if token.get() < time.max(self.floor) + MAX_MARK_LEAD_MICROS {
+        if token.get() < time.max(self.floor) + MAX_HIGH_WATER_MARK_LEAD_MICROS {
             self.high_mark = self.high_mark.max(token.get());
         }
         token.get() <= self.high_mark || planted("short-counter-above-mark")

@@ -164,7 +164,7 @@ impl Server {
         self.clock.set_rate(rate);
     }
 
-    pub(super) fn jump(&mut self, by: Duration) {
+    pub(super) fn jump_clock(&mut self, by: Duration) {
         self.clock.jump(by);
     }
 
@@ -208,20 +208,20 @@ impl Server {
 
     /// How many keys are held now.
     pub(super) fn count_held(&mut self) -> usize {
-        self.expire_keys();
+        self.expire_keys_and_return_now();
         self.keys.len()
     }
 
     /// Returns the keys with `prefix` that are held now, and have a counter.
     pub(super) fn held_keys(&mut self, prefix: &str) -> Vec<String> {
-        let now = self.expire_keys();
+        let now = self.expire_keys_and_return_now();
         self.counters.start_call(now, None);
         let keys = self.keys.keys().filter(|key| key.starts_with(prefix));
         let counted = keys.filter(|key| self.counters.get(&counter_key(key)).is_some());
         counted.cloned().collect()
     }
 
-    fn expire_keys(&mut self) -> Duration {
+    fn expire_keys_and_return_now(&mut self) -> Duration {
         let now = self.clock.now();
         let before = self.keys.len();
         self.keys.retain(|_, (_, expires)| *expires > now);
@@ -261,11 +261,11 @@ impl Server {
 
     /// Applies the `request` of `caller`.
     pub(super) fn apply(&mut self, caller: Caller, request: &Request) -> Result<Reply, NodeError> {
-        let (now, own) = (self.expire_keys(), caller.handle);
+        let (now, own) = (self.expire_keys_and_return_now(), caller.handle);
         if request.uses_counters() {
             self.counters.start_call(now, caller.time);
         }
-        if let Some(response) = self.apply_for_reader(request, now, own) {
+        if let Some(response) = self.apply_if_reader_request(request, now, own) {
             return response;
         }
         Ok(match request {
@@ -277,7 +277,7 @@ impl Server {
             } => {
                 return self.acquire(claim, (now, *ttl), *proposal, *span);
             }
-            Request::Raise { claim, token } => self.raise(claim, now, *token),
+            Request::Raise { claim, token } => self.write_back_token(claim, now, *token),
             Request::Extend { claim, ttl, token } => self.extend(claim, (now, *ttl), *token),
             Request::Heal { claim, ttl, token } => self.heal(claim, (now, *ttl), *token),
             Request::Release {
@@ -285,8 +285,8 @@ impl Server {
                 notify,
                 keep: Duration::ZERO,
                 ..
-            } => self.release(own, claim, *notify),
-            Request::Release { claim, keep, .. } => self.expire_early(claim, (now, *keep)),
+            } => self.release_claim(own, claim, *notify),
+            Request::Release { claim, keep, .. } => self.shorten_key_ttls(claim, (now, *keep)),
             Request::Inspect { keys } => {
                 Reply::Keys(keys.iter().map(|key| self.inspect(key, now)).collect())
             }
@@ -299,7 +299,7 @@ impl Server {
     fn acquire(
         &mut self,
         claim: &Claim,
-        lease: Lease,
+        lease: NowAndTtl,
         proposal: FencingToken,
         span: u32,
     ) -> Result<Reply, NodeError> {
@@ -309,13 +309,13 @@ impl Server {
                 remaining: Some(*expires - lease.0),
             });
         }
-        self.counters.expect_grant(proposal, span);
+        self.counters.raise_mark_ahead_of_grant(proposal, span);
         let mut token = proposal;
         // Raise the counters one after another, as the Lua script does. If one counter is used up,
         // the counters before it stay raised.
         let counter_ttl = counter_ttl(claim, expiry_time(lease) - lease.0);
         for (place, counter) in claim.counters().iter().enumerate() {
-            token = self.counters.grant(counter, token, span)?;
+            token = self.counters.top_token_to_grant(counter, token, span)?;
             for counter in &claim.counters()[..=place] {
                 self.counters.set(counter, token, counter_ttl);
             }
@@ -325,7 +325,7 @@ impl Server {
         Ok(Reply::Granted { token })
     }
 
-    fn raise(&mut self, claim: &Claim, now: Duration, token: FencingToken) -> Reply {
+    fn write_back_token(&mut self, claim: &Claim, now: Duration, token: FencingToken) -> Reply {
         if !self.holds(claim) {
             return Reply::NotHeld;
         }
@@ -334,7 +334,7 @@ impl Server {
         Reply::Done
     }
 
-    fn extend(&mut self, claim: &Claim, lease: Lease, token: FencingToken) -> Reply {
+    fn extend(&mut self, claim: &Claim, lease: NowAndTtl, token: FencingToken) -> Reply {
         if !self.holds(claim) {
             return Reply::NotHeld;
         }
@@ -349,7 +349,7 @@ impl Server {
         Reply::Done
     }
 
-    fn heal(&mut self, claim: &Claim, lease: Lease, token: FencingToken) -> Reply {
+    fn heal(&mut self, claim: &Claim, lease: NowAndTtl, token: FencingToken) -> Reply {
         let foreign = |key| {
             self.keys
                 .get(key)
@@ -368,7 +368,7 @@ impl Server {
         Reply::Done
     }
 
-    fn release(&mut self, own: Option<usize>, claim: &Arc<Claim>, notify: bool) -> Reply {
+    fn release_claim(&mut self, own: Option<usize>, claim: &Arc<Claim>, notify: bool) -> Reply {
         let all = self.holds(claim);
         let mut listeners = 0;
         for key in claim.keys().iter() {
@@ -379,7 +379,7 @@ impl Server {
             {
                 self.keys.remove(key);
                 if notify {
-                    listeners = listeners.max(self.publish(own, key, claim, claim.value()));
+                    listeners = listeners.max(self.publish_release(own, key, claim, claim.value()));
                 }
             }
         }
@@ -391,7 +391,7 @@ impl Server {
     }
 
     /// Lets the keys of `claim` expire at the end of `lease`, unless they expire sooner.
-    fn expire_early(&mut self, claim: &Claim, lease: Lease) -> Reply {
+    fn shorten_key_ttls(&mut self, claim: &Claim, lease: NowAndTtl) -> Reply {
         let all = self.holds(claim);
         let own = self
             .keys
@@ -407,7 +407,7 @@ impl Server {
 
     /// Publishes `value` for the release of `key`, which is a key of `claim`. Returns the number of
     /// subscribers.
-    pub(super) fn publish(
+    pub(super) fn publish_release(
         &mut self,
         own: Option<usize>,
         key: &String,
@@ -441,7 +441,7 @@ impl Server {
     }
 
     /// Sets those keys of `claim` that do not exist yet.
-    fn set_missing_keys(&mut self, claim: &Claim, lease: Lease) {
+    fn set_missing_keys(&mut self, claim: &Claim, lease: NowAndTtl) {
         for key in claim.keys().iter() {
             self.keys
                 .entry(key.clone())
@@ -449,7 +449,7 @@ impl Server {
         }
     }
 
-    fn raise_counters(&mut self, claim: &Claim, lease: Lease, token: FencingToken) {
+    fn raise_counters(&mut self, claim: &Claim, lease: NowAndTtl, token: FencingToken) {
         // Token zero must not create a counter. An extension restores only a missing counter, so it
         // would leave that zero in place of the lease's token.
         if token == FencingToken::ZERO {
@@ -473,10 +473,10 @@ pub(super) fn counter_ttl(claim: &Claim, left: Duration) -> CounterTtl {
 }
 
 /// The node's time, and how long a key is to live from then.
-type Lease = (Duration, Duration);
+type NowAndTtl = (Duration, Duration);
 
 /// Returns when a key expires. Redis counts whole milliseconds, so the ttl is rounded up to make
 /// sure that a lease is never shorter than requested.
-fn expiry_time((now, ttl): Lease) -> Duration {
+fn expiry_time((now, ttl): NowAndTtl) -> Duration {
     now + Duration::from_millis(millis_rounded_up(ttl))
 }

@@ -84,7 +84,7 @@ impl Server {
 
     /// Applies `request` at the node's time `now`, if a reader makes it. The waiter `own` does not
     /// count as a subscriber.
-    pub(super) fn apply_for_reader(
+    pub(super) fn apply_if_reader_request(
         &mut self,
         request: &Request,
         now: Duration,
@@ -160,7 +160,7 @@ impl Server {
         let mut token = reading.token;
         for counter in reading.claim.counters() {
             token = if reading.operation == Operation::Join {
-                self.counters.grant(counter, token, 1)?
+                self.counters.top_token_to_grant(counter, token, 1)?
             } else {
                 raised_counter(self.counters.get(counter), token)
             };
@@ -214,7 +214,7 @@ impl Server {
         // The last reader has left, so announce the release. Publish `SHARED_LOCK_PREFIX` instead
         // of that reader's value, because a waiter needs equal notices from a quorum, and
         // the last reader can differ from node to node.
-        self.publish(own, lock.key, reading.claim, SHARED_LOCK_PREFIX)
+        self.publish_release(own, lock.key, reading.claim, SHARED_LOCK_PREFIX)
     }
 
     /// Stores the readers of `key`: the `others`, followed by the requesting reader with its

@@ -18,7 +18,7 @@ use super::network::SimNetwork;
 use super::server::{Caller, Server, StopListener, deliver_notices};
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
-use crate::node::connection::{Call, CallLimits, Notice, Pending, Session, Transport};
+use crate::node::connection::{Call, CallLimits, Notice, PendingRequest, Session, Transport};
 use crate::node::{NodeInfo, Reply, Request, Response};
 use crate::rng::Rng;
 
@@ -86,7 +86,7 @@ impl SimTransport {
     }
 
     /// Returns what the worker of a connection needs.
-    pub(super) fn transport(&self) -> Transport<SimSession> {
+    pub(super) fn worker_transport(&self) -> Transport<SimSession> {
         let (transport, rng) = (self.clone(), Arc::clone(&self.rng));
         let connect = move |_| {
             let transport = transport.clone();
@@ -101,7 +101,7 @@ impl SimTransport {
     }
 
     /// Breaks the current connection. The client notices immediately.
-    pub(super) fn reset(&self) {
+    pub(super) fn break_connection(&self) {
         let connections = self.connections.lock().clone();
         for connection in connections.iter().filter_map(Weak::upgrade) {
             connection.close_at(Instant::now());
@@ -126,17 +126,18 @@ impl SimTransport {
 
     fn random_latency(&self) -> Duration {
         let latency = self.network().latency;
-        self.rng.between(*latency.start(), *latency.end())
+        self.rng.duration_between(*latency.start(), *latency.end())
     }
 
-    fn draw_loss(&self, probability: f64) -> bool {
-        probability > 0.0 && self.rng.draw(|rng| rng.random_bool(probability))
+    fn happens_with_probability(&self, probability: f64) -> bool {
+        probability > 0.0 && self.rng.with_generator(|rng| rng.random_bool(probability))
     }
 
     async fn connect(&self) -> Result<SimSession, NodeError> {
         sleep(self.random_latency() + self.random_latency()).await;
         let network = self.network();
-        let is_lost = self.draw_loss(network.request_loss) | self.draw_loss(network.reply_loss);
+        let is_lost = self.happens_with_probability(network.request_loss)
+            | self.happens_with_probability(network.reply_loss);
         let mut server = self.server.lock();
         if !server.up || is_lost {
             return Err(NodeError::unsent(Cause::Refused, "connection refused"));
@@ -183,8 +184,9 @@ impl Session for SimSession {
         Ok(Some(transport.server.lock().info(max_ttl, clock)))
     }
 
-    fn call(&mut self, requests: &[Pending], time: Option<u64>) -> Call<Vec<Response>> {
-        let is_release = |pending: &&Pending| matches!(pending.request, Request::Release { .. });
+    fn call(&mut self, requests: &[PendingRequest], time: Option<u64>) -> Call<Vec<Response>> {
+        let is_release =
+            |pending: &&PendingRequest| matches!(pending.request, Request::Release { .. });
         let retries = requests
             .iter()
             .filter(is_release)
@@ -211,7 +213,7 @@ impl Session for SimSession {
         let connection = Arc::clone(&self.connection);
         Box::pin(async move {
             sleep_until(arrives).await;
-            connection.deliver_call(id);
+            connection.deliver_calls_up_to(id);
             let returning = connection.traffic().responses.remove(&id);
             let Some((returns, response)) = returning else {
                 return std::future::pending().await;
@@ -221,7 +223,7 @@ impl Session for SimSession {
         })
     }
 
-    fn decode_replies(_requests: &[Pending], response: Vec<Response>) -> Vec<Response> {
+    fn decode_replies(_requests: &[PendingRequest], response: Vec<Response>) -> Vec<Response> {
         response
     }
 
@@ -278,13 +280,13 @@ impl SimConnection {
         let delay = self.transport.random_latency();
         let is_lost = self
             .transport
-            .draw_loss(self.transport.network().request_loss);
+            .happens_with_probability(self.transport.network().request_loss);
         let mut traffic = self.traffic();
         traffic.last_id += 1;
         traffic.clear.0 = traffic.clear.0.max(Instant::now() + delay);
         let departed = (traffic.last_id, traffic.clear.0);
         if is_lost {
-            self.mark_dead(&mut traffic);
+            self.start_dropping_all_traffic(&mut traffic);
         }
         if !traffic.is_dead {
             traffic.sent.push_back(SentCall {
@@ -297,7 +299,7 @@ impl SimConnection {
     }
 
     /// Delivers call `id` and all earlier calls to the node, which applies them in order.
-    fn deliver_call(&self, id: u64) {
+    fn deliver_calls_up_to(&self, id: u64) {
         while let Some(SentCall {
             id: next,
             caller,
@@ -320,7 +322,7 @@ impl SimConnection {
                 .zip(&responses)
                 .filter(|(_, response)| matches!(response, Ok(Reply::Granted { .. })));
             let late = granted
-                .filter(|(request, _)| self.has_release_of(request))
+                .filter(|(request, _)| self.has_release_in_transit_for(request))
                 .count();
             server.counts.late_grants += late as u64;
             drop(server);
@@ -343,11 +345,11 @@ impl SimConnection {
         let delay = self.transport.random_latency();
         let is_lost = self
             .transport
-            .draw_loss(self.transport.network().reply_loss);
+            .happens_with_probability(self.transport.network().reply_loss);
         let mut traffic = self.traffic();
         traffic.clear.1 = traffic.clear.1.max(Instant::now() + delay);
         if is_lost {
-            self.mark_dead(&mut traffic);
+            self.start_dropping_all_traffic(&mut traffic);
         }
         if traffic.is_dead {
             drop(traffic);
@@ -359,7 +361,7 @@ impl SimConnection {
     }
 
     /// Whether the release of the lock that `request` acquires is on its way already.
-    fn has_release_of(&self, request: &Request) -> bool {
+    fn has_release_in_transit_for(&self, request: &Request) -> bool {
         let traffic = self.traffic();
         let mut sent = traffic.sent.iter().flat_map(|call| &call.requests);
         sent.any(|other| {
@@ -374,12 +376,12 @@ impl SimConnection {
 
     /// Makes the connection drop everything from now on. The client only notices after a random
     /// delay.
-    fn mark_dead(&self, traffic: &mut Traffic) {
+    fn start_dropping_all_traffic(&self, traffic: &mut Traffic) {
         if !std::mem::replace(&mut traffic.is_dead, true) {
             let notice = self
                 .transport
                 .rng
-                .between(Duration::ZERO, self.transport.network().notice);
+                .duration_between(Duration::ZERO, self.transport.network().notice);
             self.close_at(Instant::now() + notice);
         }
     }

@@ -4,19 +4,20 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::{
-    RESPONSE_TIMEOUT, Suite, TTL, acquire, assert_held, claim, extend, fresh_keys, release,
+    RESPONSE_TIMEOUT, Suite, TTL, acquire_request, assert_rejected_as_held, extend_request,
+    fresh_keys, new_writer_claim, release_request,
 };
 use crate::node::{Reply, Request};
 use crate::protocol::fencing::FencingToken;
-use crate::protocol::resource::{Claim, marks, new_lock_value};
+use crate::protocol::resource::{Claim, new_lock_value, waiting_writer_keys};
 
 const RELEASED: Reply = Reply::Released { listeners: 0 };
 
-fn reader(keys: &Arc<[String]>) -> Arc<Claim> {
+fn new_reader_claim(keys: &Arc<[String]>) -> Arc<Claim> {
     Arc::new(Claim::new(Arc::clone(keys), new_lock_value("suite", rand::random())).shared())
 }
 
-fn heal(claim: &Arc<Claim>) -> Request {
+fn heal_request(claim: &Arc<Claim>) -> Request {
     Request::Heal {
         claim: Arc::clone(claim),
         ttl: TTL,
@@ -27,7 +28,11 @@ fn heal(claim: &Arc<Claim>) -> Request {
 impl Suite {
     pub(super) async fn shares_among_readers_only(&self) {
         let keys = fresh_keys(&["a", "b"]);
-        let (one, other, writer) = (reader(&keys), reader(&keys), claim(&keys));
+        let (one, other, writer) = (
+            new_reader_claim(&keys),
+            new_reader_claim(&keys),
+            new_writer_claim(&keys),
+        );
         let token = self
             .expect_granted(&one, TTL, "free keys are granted to a reader")
             .await;
@@ -35,21 +40,29 @@ impl Suite {
             .expect_granted(&other, TTL, "a shared key is granted to another reader")
             .await;
         assert!(next > token, "readers raise the counters too");
-        assert_held(
-            &self.ask(acquire(&writer, TTL)).await,
+        assert_rejected_as_held(
+            &self.ask(acquire_request(&writer, TTL)).await,
             "readers keep a writer out",
         );
-        self.expect(release(&one), RELEASED, "a reader leaves")
+        self.expect_reply(release_request(&one), RELEASED, "a reader leaves")
             .await;
-        self.expect(release(&one), Reply::NotHeld, "a reader leaves only once")
-            .await;
-        self.expect(extend(&other, TTL), Reply::Done, "the other reader stays")
-            .await;
-        assert_held(
-            &self.ask(acquire(&writer, TTL)).await,
+        self.expect_reply(
+            release_request(&one),
+            Reply::NotHeld,
+            "a reader leaves only once",
+        )
+        .await;
+        self.expect_reply(
+            extend_request(&other, TTL),
+            Reply::Done,
+            "the other reader stays",
+        )
+        .await;
+        assert_rejected_as_held(
+            &self.ask(acquire_request(&writer, TTL)).await,
             "the remaining reader keeps a writer out",
         );
-        self.expect(release(&other), RELEASED, "the last reader leaves")
+        self.expect_reply(release_request(&other), RELEASED, "the last reader leaves")
             .await;
         let larger = self
             .expect_granted(
@@ -62,23 +75,23 @@ impl Suite {
             larger > next,
             "a writer gets a larger token than the readers before it"
         );
-        assert_held(
-            &self.ask(acquire(&one, TTL)).await,
+        assert_rejected_as_held(
+            &self.ask(acquire_request(&one, TTL)).await,
             "a writer keeps readers out",
         );
-        self.expect(
-            heal(&one),
+        self.expect_reply(
+            heal_request(&one),
             Reply::NotHeld,
             "a writer also keeps out readers that had the lock before",
         )
         .await;
-        self.expect(release(&writer), RELEASED, "the writer releases")
+        self.expect_reply(release_request(&writer), RELEASED, "the writer releases")
             .await;
     }
 
     pub(super) async fn ends_readers_one_by_one(&self) {
         let keys = fresh_keys(&["a"]);
-        let (short, long) = (reader(&keys), reader(&keys));
+        let (short, long) = (new_reader_claim(&keys), new_reader_claim(&keys));
         self.expect_granted(&long, TTL, "a free key is granted to a reader")
             .await;
         self.expect_granted(
@@ -88,56 +101,79 @@ impl Suite {
         )
         .await;
         let start = Instant::now();
-        while self.ask(extend(&short, Duration::ZERO)).await != Ok(Reply::NotHeld) {
+        while self.ask(extend_request(&short, Duration::ZERO)).await != Ok(Reply::NotHeld) {
             assert!(
                 start.elapsed() < RESPONSE_TIMEOUT,
                 "a reader expires with its ttl, even if others stay"
             );
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        self.expect(
-            extend(&long, TTL),
+        self.expect_reply(
+            extend_request(&long, TTL),
             Reply::Done,
             "the other readers stay when one expires",
         )
         .await;
-        self.expect(heal(&short), Reply::Done, "a reader gets its place back")
+        self.expect_reply(
+            heal_request(&short),
+            Reply::Done,
+            "a reader gets its place back",
+        )
+        .await;
+        self.expect_reply(release_request(&short), RELEASED, "a healed reader leaves")
             .await;
-        self.expect(release(&short), RELEASED, "a healed reader leaves")
-            .await;
-        self.expect(release(&long), RELEASED, "the remaining reader leaves")
-            .await;
+        self.expect_reply(
+            release_request(&long),
+            RELEASED,
+            "the remaining reader leaves",
+        )
+        .await;
     }
 
     pub(super) async fn lets_waiting_writers_go_first(&self) {
         let keys = fresh_keys(&["a"]);
-        let (present, new, mark) = (reader(&keys), reader(&keys), claim(&marks(&keys)));
+        let (present, new, mark) = (
+            new_reader_claim(&keys),
+            new_reader_claim(&keys),
+            new_writer_claim(&waiting_writer_keys(&keys)),
+        );
         self.expect_granted(&present, TTL, "a free key is granted to a reader")
             .await;
-        self.expect(heal(&mark), Reply::Done, "a waiting writer leaves its mark")
-            .await;
-        assert_held(
-            &self.ask(acquire(&new, TTL)).await,
+        self.expect_reply(
+            heal_request(&mark),
+            Reply::Done,
+            "a waiting writer leaves its mark",
+        )
+        .await;
+        assert_rejected_as_held(
+            &self.ask(acquire_request(&new, TTL)).await,
             "new readers wait behind a writer's mark",
         );
-        self.expect(
-            extend(&present, TTL),
+        self.expect_reply(
+            extend_request(&present, TTL),
             Reply::Done,
             "current readers stay despite a writer's mark",
         )
         .await;
-        self.expect(
-            release(&present),
+        self.expect_reply(
+            release_request(&present),
             RELEASED,
             "a current reader leaves despite a writer's mark",
         )
         .await;
-        assert_held(&self.ask(acquire(&new, TTL)).await, "the writer comes next");
-        self.expect(release(&mark), RELEASED, "a writer removes its mark")
-            .await;
+        assert_rejected_as_held(
+            &self.ask(acquire_request(&new, TTL)).await,
+            "the writer comes next",
+        );
+        self.expect_reply(
+            release_request(&mark),
+            RELEASED,
+            "a writer removes its mark",
+        )
+        .await;
         self.expect_granted(&new, TTL, "new readers get the lock once the mark is gone")
             .await;
-        self.expect(release(&new), RELEASED, "a new reader leaves")
+        self.expect_reply(release_request(&new), RELEASED, "a new reader leaves")
             .await;
     }
 }

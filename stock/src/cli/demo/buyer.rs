@@ -84,7 +84,7 @@ impl Buyer {
         };
         match lock {
             Ok(_) => match self.send(&order, OrderStep::Pay).await {
-                Some(Ok(_)) => item.tally().count_order(units, bot),
+                Some(Ok(_)) => item.tally().count_paid_order(units, bot),
                 Some(Err(_)) => item.tally().rejected_payments += 1,
                 None => return,
             },
@@ -106,7 +106,8 @@ impl Buyer {
             let request = |inventory| order.clone().send(inventory, step);
             if let Some(response) = self.instances.run(request).await {
                 let outcome = response.as_ref().map_err(Error::kind);
-                self.requests.count(outcome, sent_at.elapsed());
+                self.requests
+                    .record_outcome_and_latency(outcome, sent_at.elapsed());
                 if !response
                     .as_ref()
                     .is_err_and(|error| error.code().status() >= 500)

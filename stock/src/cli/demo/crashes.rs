@@ -49,7 +49,7 @@ impl<'a> Crashes<'a> {
     }
 
     /// Repeatedly kills and restarts the writer. Pauses while a visitor keeps an instance down.
-    pub(super) async fn kill_writers(&self) -> Infallible {
+    pub(super) async fn keep_crashing_the_writer(&self) -> Infallible {
         sleep(FIRST_CRASH_DELAY).await;
         loop {
             sleep(WRITER_POLL_INTERVAL).await;
@@ -70,7 +70,7 @@ impl<'a> Crashes<'a> {
     }
 
     /// Kills and restarts instances when visitors click their buttons.
-    pub(super) async fn handle_commands(
+    pub(super) async fn handle_visitor_commands(
         &self,
         mut commands: Receiver<InstanceCommand>,
     ) -> Infallible {

@@ -50,7 +50,7 @@ impl<'a> Nodes<'a> {
     /// # Errors
     ///
     /// If no quorum of nodes will vote. The error names each node's problem.
-    pub(super) async fn check_quorum(&self) -> anyhow::Result<()> {
+    pub(super) async fn ensure_quorum_will_vote(&self) -> anyhow::Result<()> {
         let preflight = self.locks.redlock.preflight().await;
         time_until_quorum(&preflight)?;
         preflight
@@ -64,7 +64,7 @@ impl<'a> Nodes<'a> {
     ///
     /// # Errors
     ///
-    /// See [`check_quorum`](Self::check_quorum).
+    /// See [`ensure_quorum_will_vote`](Self::ensure_quorum_will_vote).
     pub(super) async fn wait_for_quorum(&self) -> anyhow::Result<()> {
         loop {
             let wait = time_until_quorum(&self.locks.redlock.preflight().await)?;
@@ -108,7 +108,7 @@ impl<'a> Nodes<'a> {
     }
 
     /// Reports which nodes fail and come back, and whether selling continues.
-    pub(super) async fn report_changes(&self) -> Infallible {
+    pub(super) async fn report_node_state_changes(&self) -> Infallible {
         let mut seen = self.service.nodes();
         loop {
             tokio::time::sleep(NODE_POLL_INTERVAL).await;

@@ -20,7 +20,7 @@ pub(super) const UNPROTECTED_TITLE: &str = "Unprotected";
 pub(super) const PROTECTED_TITLE: &str = "Protected";
 
 /// How long to wait for the database to catch up with resident records.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
+const WRITE_BACK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The result of the sale of one item.
 #[derive(Debug, Clone)]
@@ -77,7 +77,7 @@ impl ItemResult {
     }
 
     /// Describes the first rule that a protected sale broke, if any.
-    fn violation(&self) -> Option<String> {
+    fn first_broken_rule(&self) -> Option<String> {
         let Figures { sku, sold, .. } = &self.figures;
         if self.figures.oversold > 0 {
             return Some(format!("{sku} was oversold."));
@@ -117,14 +117,14 @@ impl Report {
     /// Whether the protected sale stayed within the stock and the per-customer limit, and the
     /// database confirms it.
     pub(super) fn is_correct(&self) -> bool {
-        self.violation().is_none()
+        self.first_broken_rule().is_none()
     }
 
     /// The result of the protected sale, in a sentence or two.
     pub(super) fn conclusion(&self) -> String {
-        match self.violation() {
+        match self.first_broken_rule() {
             Some(violation) => violation,
-            None if self.sum(|tally| tally.orders) == 0 => {
+            None if self.sum_over_protected_items(|tally| tally.orders) == 0 => {
                 "With protection, nothing was sold.".to_owned()
             }
             None => format!(
@@ -135,22 +135,28 @@ impl Report {
     }
 
     /// The figures of the unprotected item, and of the last protected one.
-    pub(super) fn sales(&self) -> Vec<Figures> {
+    pub(super) fn unprotected_and_last_figures(&self) -> Vec<Figures> {
         let results = std::iter::once(&self.unprotected).chain(self.protected.last());
         results.map(|result| result.figures.clone()).collect()
     }
 
     /// Renders the whole report, wrapping its sentences at `width` columns.
     pub(super) fn render(&self, width: usize) -> String {
-        let orders = self.sum(|tally| tally.orders);
+        let orders = self.sum_over_protected_items(|tally| tally.orders);
         let time = self.protected.iter().map(|result| result.time).sum();
         let figures = [
             ("paid orders", orders),
             ("paid orders a second", per_second(orders, time)),
-            ("rejected by the limit", self.sum(|tally| tally.over_limit)),
+            (
+                "rejected by the limit",
+                self.sum_over_protected_items(|tally| tally.over_limit),
+            ),
             ("killed instances", self.killed_instances),
             ("failed lock nodes", self.node_failures),
-            ("retried requests", self.sum(|tally| tally.retries)),
+            (
+                "retried requests",
+                self.sum_over_protected_items(|tally| tally.retries),
+            ),
         ];
         let mut lines = vec![self.table().to_string()];
         lines.extend(wrap(&self.unprotected.unprotected_summary(), width));
@@ -159,11 +165,13 @@ impl Report {
         lines.join("\n")
     }
 
-    fn violation(&self) -> Option<String> {
-        self.protected.iter().find_map(ItemResult::violation)
+    fn first_broken_rule(&self) -> Option<String> {
+        self.protected
+            .iter()
+            .find_map(ItemResult::first_broken_rule)
     }
 
-    fn sum(&self, figure: impl Fn(&Tally) -> u64) -> u64 {
+    fn sum_over_protected_items(&self, figure: impl Fn(&Tally) -> u64) -> u64 {
         self.protected
             .iter()
             .map(|result| figure(&result.tally))
@@ -198,7 +206,7 @@ pub(super) fn per_second(count: u64, time: Duration) -> u64 {
 /// Reads the record and its log from the database.
 async fn read_audit(item: &Item, instance: &Instance) -> anyhow::Result<Audit> {
     if let Some(resident) = instance.resident() {
-        resident.settle(SETTLE_TIMEOUT).await?;
+        resident.settle(WRITE_BACK_TIMEOUT).await?;
     }
     let audit = store::audit(instance.store().as_ref(), item.key).await?;
     audit.ok_or_else(|| anyhow::anyhow!("the item's record no longer exists"))

@@ -31,7 +31,7 @@ const UNATTENDED_SALE_SECONDS: u64 = 10;
 const MAX_UNPROTECTED_DURATION: Duration = Duration::from_secs(15);
 
 /// How often the figures are updated.
-const REFRESH_INTERVAL: Duration = Duration::from_millis(400);
+const FIGURES_REFRESH_INTERVAL: Duration = Duration::from_millis(400);
 
 const STOPPED_EARLY_MESSAGE: &str = "the demo was stopped before the protected sale started";
 
@@ -55,7 +55,7 @@ impl Scenario<'_> {
         let nodes = (instance.kind() == RepositoryKind::Redlock)
             .then(|| Nodes::new(self.service, instance.locks(), self.screen));
         if let Some(nodes) = &nodes {
-            nodes.check_quorum().await?;
+            nodes.ensure_quorum_will_vote().await?;
         }
         let mut skus = sku_sequence(self.prefix);
         let item = self.create_item(&mut skus).await?;
@@ -86,7 +86,7 @@ impl Scenario<'_> {
         self.service.show(state).await;
         self.screen.print_event(&text);
         let url = self.service.url();
-        self.screen.announce(url, self.demo.open).await;
+        self.screen.announce_control_room(url, self.demo.open).await;
     }
 
     async fn create_item(&self, skus: &mut impl Iterator<Item = String>) -> anyhow::Result<Item> {
@@ -109,7 +109,7 @@ impl Scenario<'_> {
                 self.screen.set_status_line(&figures.to_string());
                 let state = json!({ "text": text, "is_over": false, "sales": [figures] });
                 self.service.show(state).await;
-                sleep(REFRESH_INTERVAL).await;
+                sleep(FIGURES_REFRESH_INTERVAL).await;
             }
         };
         let store = inventory.instance().store();
@@ -137,7 +137,7 @@ impl Scenario<'_> {
         };
         let unattended = (!std::io::stdin().is_terminal()).then_some(UNATTENDED_SALE_SECONDS);
         let seconds = self.demo.seconds.or(unattended);
-        for sentence in self.explanation().split_inclusive(". ") {
+        for sentence in self.protected_sale_explanation().split_inclusive(". ") {
             self.screen.print_event(sentence.trim_end());
         }
         self.screen.print_event(&match seconds {
@@ -149,8 +149,8 @@ impl Scenario<'_> {
             results = sale.run(skus, self.screen) => results,
             never = end_after(seconds.map(Duration::from_secs), &sale.end) => match never {},
             never = self.show_progress(&sale, &unprotected.figures) => match never {},
-            never = crashes.kill_writers() => match never {},
-            never = crashes.handle_commands(self.service.instance_commands()) => match never {},
+            never = crashes.keep_crashing_the_writer() => match never {},
+            never = crashes.handle_visitor_commands(self.service.subscribe_to_demo_commands()) => match never {},
             never = fail_nodes(nodes) => match never {},
         };
         Ok(Report {
@@ -162,7 +162,7 @@ impl Scenario<'_> {
     }
 
     /// Returns the text that explains how the protected sale works.
-    fn explanation(&self) -> String {
+    fn protected_sale_explanation(&self) -> String {
         let instance = self.service.inventory().instance();
         let nodes = instance.locks().redlock.votes().nodes();
         let strategy = match instance.kind() {
@@ -185,7 +185,7 @@ impl Scenario<'_> {
 
     /// Shows the figures and the writer, on the terminal and in the control room.
     async fn show_progress(&self, sale: &Sale, unprotected: &Figures) -> Infallible {
-        let text = self.explanation();
+        let text = self.protected_sale_explanation();
         let mut writer = None;
         let mut rate = 0;
         loop {
@@ -211,7 +211,7 @@ impl Scenario<'_> {
                 "instances": states,
             });
             self.service.show(state).await;
-            sleep(REFRESH_INTERVAL).await;
+            sleep(FIGURES_REFRESH_INTERVAL).await;
         }
     }
 }
@@ -225,7 +225,7 @@ async fn fail_nodes(nodes: Option<&Nodes<'_>>) -> Infallible {
     match nodes {
         Some(nodes) => tokio::select! {
             never = nodes.inject_failures() => never,
-            never = nodes.report_changes() => never,
+            never = nodes.report_node_state_changes() => never,
         },
         None => std::future::pending().await,
     }

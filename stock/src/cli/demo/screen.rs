@@ -14,7 +14,7 @@ pub(super) const TERMINAL_WIDTH: usize = 80;
 const ERASE_LINE: &str = "\r\x1b[2K";
 
 /// How many seconds visitors have to open the control room.
-const COUNTDOWN_SECONDS: u64 = 5;
+const OPEN_PAGE_COUNTDOWN_SECONDS: u64 = 5;
 
 /// Writes to standard error.
 #[derive(Debug)]
@@ -37,7 +37,7 @@ impl Screen {
 
     /// Prints the address of the control room. Gives visitors time to open it, if there is a
     /// terminal.
-    pub(super) async fn announce(&self, url: &str, opens_browser: bool) {
+    pub(super) async fn announce_control_room(&self, url: &str, opens_browser: bool) {
         if opens_browser && let Err(error) = open_in_browser(url) {
             self.print_event(&format!("Failed to open a browser: {error}"));
         }
@@ -46,7 +46,7 @@ impl Screen {
             return;
         }
         let countdown = async {
-            for left in (1..=COUNTDOWN_SECONDS).rev() {
+            for left in (1..=OPEN_PAGE_COUNTDOWN_SECONDS).rev() {
                 self.set_status_line(&format!(
                     "Open it now; the sale starts in {left} s (press Enter to skip the wait)"
                 ));
@@ -70,7 +70,7 @@ impl Screen {
             line.to_owned()
         };
         let status_line = self.status_line.lock();
-        self.write(&format!("{time}{text}\n"), &status_line);
+        self.write_above_status_line(&format!("{time}{text}\n"), &status_line);
     }
 
     /// Replaces the status line. Prints nothing if there is no terminal.
@@ -81,10 +81,10 @@ impl Screen {
             .into_iter()
             .next()
             .unwrap_or_default();
-        self.write("", &status_line);
+        self.write_above_status_line("", &status_line);
     }
 
-    fn write(&self, line: &str, status_line: &str) {
+    fn write_above_status_line(&self, line: &str, status_line: &str) {
         let text = if self.is_terminal {
             format!("{ERASE_LINE}{line}{status_line}")
         } else {

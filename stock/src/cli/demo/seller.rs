@@ -72,7 +72,7 @@ impl Seller {
     /// Whether it forwards its orders to another instance.
     pub(super) fn is_forwarding(&self) -> bool {
         let forwarding = self.service.forwarding();
-        forwarding.is_some_and(|forwarding| forwarding.other_writer().is_some())
+        forwarding.is_some_and(|forwarding| forwarding.other_writer_address().is_some())
     }
 
     /// Shuts the instance down gracefully.
@@ -104,14 +104,14 @@ async fn open_service(
     let listener = BoundListener::take(&settings).await?;
     let (redlock, links) = control_room
         .locks()
-        .another_manager(control_room.config())?;
+        .manager_for_another_demo_instance(control_room.config())?;
     let config = Config {
         locks: LockSource::Caller(redlock),
         migrates: false,
         has_background_jobs: false,
         ..control_room.config().clone()
     };
-    let instance = Arc::new(Instance::open_with(&config).await?);
+    let instance = Arc::new(Instance::open_with_config(&config).await?);
     Ok((listener.open(instance, Mode::Demo), links))
 }
 

@@ -30,7 +30,7 @@ pub(super) struct Tally {
 
 impl Tally {
     /// Counts a paid order, of a bot or of a new customer.
-    pub(super) fn count_order(&mut self, units: u64, bot: Option<u32>) {
+    pub(super) fn count_paid_order(&mut self, units: u64, bot: Option<u32>) {
         self.orders += 1;
         self.sold += units;
         let mut of_customer = units;
@@ -94,10 +94,10 @@ mod tests {
     #[test]
     fn the_demo_counts_units_sold_beyond_the_stock_as_oversold() {
         let mut tally = Tally::default();
-        tally.count_order(2, None);
+        tally.count_paid_order(2, None);
         let figures = Figures::new("", "A", 3, &tally);
         assert_eq!((figures.left, figures.oversold), (1, 0));
-        tally.count_order(2, None);
+        tally.count_paid_order(2, None);
         let figures = Figures::new("", "A", 3, &tally);
         assert_eq!((figures.left, figures.oversold), (0, 1));
     }
@@ -106,10 +106,10 @@ mod tests {
     fn the_demo_sums_only_orders_of_the_same_bot_as_one_customer() {
         let mut tally = Tally::default();
         for bot in [None, None, Some(1), Some(2)] {
-            tally.count_order(2, bot);
+            tally.count_paid_order(2, bot);
         }
         assert_eq!(tally.max_per_customer, 2);
-        tally.count_order(1, Some(1));
+        tally.count_paid_order(1, Some(1));
         assert_eq!(tally.max_per_customer, 3);
     }
 }

@@ -25,11 +25,11 @@ pub(super) async fn sell(
     end: &CancellationToken,
 ) -> anyhow::Result<()> {
     let buyers = buyers.div_ceil(INSTANCE_COUNT as u64);
-    let instances = (0..INSTANCE_COUNT).map(|_| run_instance(store, item, buyers, end));
+    let instances = (0..INSTANCE_COUNT).map(|_| sell_as_one_instance(store, item, buyers, end));
     try_join_all(instances).await.map(drop)
 }
 
-async fn run_instance(
+async fn sell_as_one_instance(
     store: &Store,
     item: &Item,
     buyers: u64,
@@ -49,17 +49,17 @@ async fn run_instance(
             let quantity = Quantity::new(units)?;
             if let Ok(locked) = levels.apply(Operation::Lock, quantity) {
                 levels = locked.apply(Operation::Reserve, quantity)?;
-                item.tally().count_order(units, None);
+                item.tally().count_paid_order(units, None);
             }
         }
         tokio::time::sleep(READ_TO_WRITE_DELAY).await;
-        overwrite(store, item.key, levels).await?;
+        overwrite_levels(store, item.key, levels).await?;
     }
     Ok(())
 }
 
 /// Writes the levels, and so undoes the changes that other instances have made since the read.
-async fn overwrite(store: &Store, key: StockKey, levels: StockLevels) -> anyhow::Result<()> {
+async fn overwrite_levels(store: &Store, key: StockKey, levels: StockLevels) -> anyhow::Result<()> {
     let mut transaction = store.begin().await?;
     for row in transaction.lock_rows(&[key]).await? {
         let record = StockRecord {

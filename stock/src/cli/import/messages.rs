@@ -4,13 +4,13 @@
 use std::collections::HashMap;
 use std::fmt;
 
-use crate::files::{Problem, Topic, quoted};
+use crate::files::{RowProblem, WarningTopic, quoted};
 
-const MAX_LISTED_ROWS: usize = 10;
+const MAX_LISTED_ROWS_PER_MESSAGE: usize = 10;
 
 /// Up to this many warnings with the same topic are printed separately. Beyond that, they are
 /// merged into one message.
-const MAX_SEPARATE_WARNINGS: usize = 20;
+const MAX_UNMERGED_WARNINGS_PER_TOPIC: usize = 20;
 
 /// How many messages may be held back in case later rows have the same cause.
 const MAX_PENDING_MESSAGES: usize = 1_000;
@@ -34,15 +34,15 @@ struct GroupKey {
 #[derive(Debug, PartialEq, Eq, Hash)]
 enum SharedCause {
     Text(String),
-    Topic(Topic),
+    Topic(WarningTopic),
 }
 
 /// One message, covering all the rows that share a cause.
 #[derive(Debug)]
 pub(super) struct Message {
     severity: Severity,
-    /// The first rows, up to [`MAX_SEPARATE_WARNINGS`]. Never empty.
-    listed: Vec<Problem>,
+    /// The first rows, up to [`MAX_UNMERGED_WARNINGS_PER_TOPIC`]. Never empty.
+    listed: Vec<RowProblem>,
     rows: usize,
 }
 
@@ -50,7 +50,7 @@ pub(super) struct Message {
 pub(super) struct PendingMessages(HashMap<GroupKey, Message>);
 
 impl PendingMessages {
-    pub(super) fn add(&mut self, severity: Severity, problem: &Problem) {
+    pub(super) fn add(&mut self, severity: Severity, problem: &RowProblem) {
         let key = GroupKey {
             severity,
             column: problem.column.clone(),
@@ -65,28 +65,30 @@ impl PendingMessages {
             rows: 0,
         });
         message.rows += 1;
-        if message.rows <= MAX_SEPARATE_WARNINGS {
+        if message.rows <= MAX_UNMERGED_WARNINGS_PER_TOPIC {
             message.listed.push(problem.clone());
         }
     }
 
     /// If too many messages are pending, removes and returns those that cover only a few rows. Most
     /// of them mention a specific record, so no later row could join them anyway.
-    pub(super) fn take_overflow(&mut self) -> Vec<Message> {
+    pub(super) fn take_small_if_too_many(&mut self) -> Vec<Message> {
         if self.0.len() < MAX_PENDING_MESSAGES {
             return Vec::new();
         }
-        self.take(|message| message.rows <= MAX_LISTED_ROWS)
+        self.take_due(|message| message.rows <= MAX_LISTED_ROWS_PER_MESSAGE)
     }
 
     pub(super) fn take_all(&mut self) -> Vec<Message> {
-        self.take(|_| true)
+        self.take_due(|_| true)
     }
 
     /// Removes and returns the messages that are due, sorted by their first line number.
-    fn take(&mut self, is_due: fn(&Message) -> bool) -> Vec<Message> {
+    fn take_due(&mut self, is_due: fn(&Message) -> bool) -> Vec<Message> {
         let due = self.0.extract_if(|_, message| is_due(message));
-        let mut due: Vec<_> = due.flat_map(|(_, message)| message.split()).collect();
+        let mut due: Vec<_> = due
+            .flat_map(|(_, message)| message.split_if_few_rows())
+            .collect();
         due.sort_by_cached_key(|message| {
             let first = &message.listed[0];
             (first.line, message.severity, first.cause.clone())
@@ -97,9 +99,9 @@ impl PendingMessages {
 
 impl Message {
     /// Splits the message into one per row if it covers only a few rows and their causes differ.
-    fn split(self) -> Vec<Self> {
-        let is_like_first = |problem: &Problem| problem.cause == self.listed[0].cause;
-        if self.rows > MAX_SEPARATE_WARNINGS || self.listed.iter().all(is_like_first) {
+    fn split_if_few_rows(self) -> Vec<Self> {
+        let is_like_first = |problem: &RowProblem| problem.cause == self.listed[0].cause;
+        if self.rows > MAX_UNMERGED_WARNINGS_PER_TOPIC || self.listed.iter().all(is_like_first) {
             return vec![self];
         }
         let alone = |problem| Self {
@@ -124,13 +126,13 @@ impl fmt::Display for Message {
             return Ok(());
         }
         write!(f, " ({} rows: lines {}", self.rows, first.line)?;
-        for problem in self.listed.iter().take(MAX_LISTED_ROWS).skip(1) {
+        for problem in self.listed.iter().take(MAX_LISTED_ROWS_PER_MESSAGE).skip(1) {
             write!(f, ", {}", problem.line)?;
             if problem.column.is_some() && problem.value != first.value {
                 write!(f, " {}", quoted(&problem.value))?;
             }
         }
-        f.write_str(if self.rows > MAX_LISTED_ROWS {
+        f.write_str(if self.rows > MAX_LISTED_ROWS_PER_MESSAGE {
             ", …)"
         } else {
             ")"

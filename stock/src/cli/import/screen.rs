@@ -9,7 +9,9 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use super::messages::{PendingMessages, Severity};
 use super::tally::{APPLIED_WORDS, PLANNED_WORDS, SummaryWords, Tally};
-use crate::files::{Absent, BatchReport, RowOutcome, StockFile, Survey, quoted, shell_argument};
+use crate::files::{
+    Absent, BatchReport, FirstPassFindings, RowOutcome, StockFile, quoted, shell_argument,
+};
 use crate::store::DatabaseUrl;
 
 /// Listing more changes than this on a terminal would bury the problems.
@@ -41,7 +43,7 @@ impl<'a> Screen<'a> {
             "database: {database}\ncolumns: {}",
             file.columns()
         ));
-        if let Some(unread) = file.columns().list_unread() {
+        if let Some(unread) = file.columns().list_unread_columns() {
             print_line(format_args!("unread columns: {unread}"));
         }
         if let Some(warehouse) = file.assumed_warehouse() {
@@ -67,7 +69,7 @@ impl<'a> Screen<'a> {
     }
 
     /// Resets the progress bar for the next pass over the file.
-    pub(super) fn start_pass(&self, pass: &'static str) {
+    pub(super) fn reset_progress_for_pass(&self, pass: &'static str) {
         self.bar.reset();
         self.bar.set_message(pass);
     }
@@ -94,7 +96,7 @@ impl<'a> Screen<'a> {
         for warning in &report.warnings {
             self.messages.add(Severity::Warning, warning);
         }
-        for message in self.messages.take_overflow() {
+        for message in self.messages.take_small_if_too_many() {
             self.bar.suspend(|| eprint_line(message));
         }
         self.update_progress();
@@ -119,29 +121,29 @@ impl<'a> Screen<'a> {
     }
 
     /// Whether any row is invalid or refused, or `--absent zero` cannot be carried out.
-    pub(super) fn has_problems(&self, survey: &Survey) -> bool {
-        self.tally.has_problems() || self.line_blocking_removals(survey).is_some()
+    pub(super) fn has_problems(&self, survey: &FirstPassFindings) -> bool {
+        self.tally.has_problems() || self.unreadable_line_blocking_removals(survey).is_some()
     }
 
-    pub(super) fn print_applied_summary(&mut self, survey: &Survey) {
+    pub(super) fn print_applied_summary(&mut self, survey: &FirstPassFindings) {
         self.finish(survey);
         print_line(self.summary(APPLIED_WORDS));
     }
 
     /// `is_allowed` is false if invalid rows keep the file from being applied.
-    pub(super) fn print_planned_summary(&mut self, survey: &Survey, is_allowed: bool) {
+    pub(super) fn print_planned_summary(&mut self, survey: &FirstPassFindings, is_allowed: bool) {
         self.finish(survey);
-        if self.lines_left == 0 && self.tally.changes() > MAX_CHANGES_ON_TERMINAL {
+        if self.lines_left == 0 && self.tally.change_count() > MAX_CHANGES_ON_TERMINAL {
             print_line(
                 "… and more changes; to list them all, redirect the output to a file or a pipe",
             );
         }
         print_line(self.summary(PLANNED_WORDS));
-        if !is_allowed && self.tally.changes() == 0 {
+        if !is_allowed && self.tally.change_count() == 0 {
             print_line("nothing is applied: correct the invalid rows");
         } else if !is_allowed {
             print_line("nothing is applied: correct the invalid rows, or add --skip-invalid");
-        } else if self.tally.changes() > 0 {
+        } else if self.tally.change_count() > 0 {
             print_line("nothing is applied without --apply");
         }
     }
@@ -149,13 +151,13 @@ impl<'a> Screen<'a> {
     fn summary(&self, words: SummaryWords) -> String {
         match self.file.options.add {
             Some(_) => self.tally.delivery_summary(words),
-            None => self.tally.count_summary(words),
+            None => self.tally.stock_count_summary(words),
         }
     }
 
     /// Clears the progress bar, then prints the pending messages and the warnings about the file as
     /// a whole.
-    fn finish(&mut self, survey: &Survey) {
+    fn finish(&mut self, survey: &FirstPassFindings) {
         self.bar.finish_and_clear();
         self.messages.take_all().into_iter().for_each(eprint_line);
         if let Some(advice) = warehouse_advice(survey) {
@@ -164,16 +166,16 @@ impl<'a> Screen<'a> {
         for warning in self.file.warnings() {
             self.warn(warning);
         }
-        if self.tally.is_blank() {
+        if self.tally.has_only_blank_rows() {
             eprint_line(
                 "warning: no row has a quantity; to read another column, use --column \
                  quantity=HEADER",
             );
         }
-        self.report_absent(survey);
+        self.report_absent_records(survey);
     }
 
-    fn report_absent(&self, survey: &Survey) {
+    fn report_absent_records(&self, survey: &FirstPassFindings) {
         let Some(first) = &survey.stock.first_absent else {
             return;
         };
@@ -185,7 +187,7 @@ impl<'a> Screen<'a> {
         };
         if self.absent == Absent::Keep && self.file.columns().has_quantity() {
             print_line(format_args!("{records}. --absent zero removes these units"));
-        } else if let Some(line) = self.line_blocking_removals(survey) {
+        } else if let Some(line) = self.unreadable_line_blocking_removals(survey) {
             eprint_line(format_args!(
                 "refused: {records}. But line {line} cannot be read and may refer to such a \
                  record, so --absent zero removes nothing"
@@ -193,7 +195,7 @@ impl<'a> Screen<'a> {
         }
     }
 
-    fn line_blocking_removals(&self, survey: &Survey) -> Option<u64> {
+    fn unreadable_line_blocking_removals(&self, survey: &FirstPassFindings) -> Option<u64> {
         let has_removals = self.absent == Absent::Zero && !survey.stock.absent.is_empty();
         survey.unreadable.filter(|_| has_removals)
     }
@@ -201,7 +203,7 @@ impl<'a> Screen<'a> {
 
 /// Suggests `--warehouse` flags for the warehouse names in the file. Returns `None` if every
 /// warehouse already has a number.
-fn warehouse_advice(survey: &Survey) -> Option<String> {
+fn warehouse_advice(survey: &FirstPassFindings) -> Option<String> {
     let first = survey.unnumbered.first()?;
     let names: Vec<_> = survey.unnumbered.iter().map(|name| quoted(name)).collect();
     let advice = if survey.stock.warehouses.is_empty() {
@@ -225,7 +227,7 @@ fn warehouse_advice(survey: &Survey) -> Option<String> {
 }
 
 /// Gives each name the smallest number that the file does not use yet.
-fn suggested_warehouse_flags(survey: &Survey) -> String {
+fn suggested_warehouse_flags(survey: &FirstPassFindings) -> String {
     let is_free = |number: &u64| survey.warehouses.iter().all(|id| id.get() != *number);
     let numbered = survey.unnumbered.iter().zip((0..).filter(is_free));
     let flags = numbered.map(|(name, number)| warehouse_flag(name, &number.to_string()));

@@ -56,10 +56,10 @@ impl Tally {
             self.regroupings += 1;
         }
         *match outcome {
-            RowOutcome::Changed(plan) if plan.creates() => &mut self.creations,
+            RowOutcome::Changed(plan) if plan.creates_record() => &mut self.creations,
             RowOutcome::Changed(plan) if plan.adds.is_some() => &mut self.additions,
             RowOutcome::Booked => &mut self.booked,
-            RowOutcome::Changed(plan) if plan.resets().is_some() => &mut self.resets,
+            RowOutcome::Changed(plan) if plan.record_to_reset().is_some() => &mut self.resets,
             RowOutcome::Changed(plan) if plan.assigns_sku => &mut self.assigned_skus,
             RowOutcome::Removed(_) => &mut self.removals,
             RowOutcome::Existing => &mut self.existing,
@@ -72,7 +72,7 @@ impl Tally {
         } += 1;
     }
 
-    pub(super) fn changes(&self) -> u64 {
+    pub(super) fn change_count(&self) -> u64 {
         let level_changes = self.resets + self.additions + self.removals;
         self.creations + level_changes + self.assigned_skus + self.regroupings
     }
@@ -87,14 +87,14 @@ impl Tally {
     }
 
     /// Whether there are rows, and none has a quantity.
-    pub(super) fn is_blank(&self) -> bool {
-        let changed = self.changes() - self.removals;
+    pub(super) fn has_only_blank_rows(&self) -> bool {
+        let changed = self.change_count() - self.removals;
         let with_quantity = changed + self.unchanged + self.existing + self.booked;
         self.blank > 0 && with_quantity == 0 && !self.has_problems()
     }
 
     /// Returns the summary line for a stock count.
-    pub(super) fn count_summary(&self, words: SummaryWords) -> String {
+    pub(super) fn stock_count_summary(&self, words: SummaryWords) -> String {
         let usual = [
             (self.creations, words.create),
             (self.resets, words.reset),

@@ -158,12 +158,12 @@ impl Change {
     }
 
     /// How many units must stay available.
-    pub(crate) fn units_to_keep(&self) -> u64 {
+    pub(crate) fn units_to_keep_available(&self) -> u64 {
         self.keep.map_or(0, Quantity::get)
     }
 
     /// Whether the change only sets a hold's expiry.
-    pub(crate) fn is_extension(&self) -> bool {
+    pub(crate) fn only_sets_expiry(&self) -> bool {
         self.intent == Intent::WholeOrder && self.operation == Operation::Lock
     }
 
@@ -198,7 +198,7 @@ impl Change {
 
     /// NOTE: these texts must never change, because retries are compared with the stored ones.
     fn intent_for_log(&self) -> Option<String> {
-        match (&self.intent, self.units_to_keep()) {
+        match (&self.intent, self.units_to_keep_available()) {
             (Intent::Plain, 0) => None,
             (Intent::Plain, keep) => Some(format!("keep {keep}")),
             (Intent::Remove, _) => Some("remove".to_owned()),

@@ -10,7 +10,7 @@ use super::invalid::{InvalidRequest, MAX_EXPIRES_IN, MAX_ID};
 
 /// The id prefix of the requests that unlock expired holds. Clients cannot use such an id, so they
 /// cannot block these requests.
-const EXPIRY_ID_PREFIX: &str = "expire:";
+const EXPIRY_REQUEST_ID_PREFIX: &str = "expire:";
 
 /// The id of a request, unique over all records and instances: 1 to 64 visible ASCII characters (no
 /// spaces).
@@ -25,7 +25,7 @@ impl RequestId {
     /// [`InvalidRequest::Id`], also for ids that start with `expire:`.
     pub fn new(text: &str) -> Result<Self, InvalidRequest> {
         let id = validate_id("request id", text)?;
-        if text.starts_with(EXPIRY_ID_PREFIX) {
+        if text.starts_with(EXPIRY_REQUEST_ID_PREFIX) {
             return Err(InvalidRequest::Id {
                 which: "request id",
                 reason: "starts with the reserved prefix `expire:`",
@@ -57,7 +57,13 @@ impl RequestId {
     /// and that id changes if the hold changes.
     pub(crate) fn for_expiry(hold: u64, expires_at: SystemTime, size: impl fmt::Display) -> Self {
         let expires_at = expires_at.duration_since(UNIX_EPOCH).unwrap_or_default();
-        Self(format!("{EXPIRY_ID_PREFIX}{hold}:{}:{size}", expires_at.as_micros()).into())
+        Self(
+            format!(
+                "{EXPIRY_REQUEST_ID_PREFIX}{hold}:{}:{size}",
+                expires_at.as_micros()
+            )
+            .into(),
+        )
     }
 
     /// The characters.

@@ -137,7 +137,7 @@ impl OrderKind {
 
 impl WholeOrder {
     /// Builds the change that a move, an extension or a cancellation makes to one hold.
-    pub(crate) fn hold_change(&self, key: StockKey, quantity: Quantity) -> Change {
+    pub(crate) fn change_for_hold(&self, key: StockKey, quantity: Quantity) -> Change {
         self.add_order_details(Change {
             expires_in: self.kind.expires_in(),
             intent: Intent::WholeOrder,
@@ -198,7 +198,7 @@ fn change_digest_input(line: &Change) -> Value {
         line.key.variant_id.get(),
         Vec::from_iter(line.candidate_keys().map(|key| key.warehouse_id.get())),
         line.quantity.get(),
-        line.units_to_keep(),
+        line.units_to_keep_available(),
         line.limit.map(Quantity::get),
     ])
 }

@@ -22,24 +22,24 @@ impl StockRow {
         fence: Option<u64>,
         name: (&RequestId, u32),
     ) -> Result<Changed, Refusal> {
-        let change = &*self.resolve_removal(change)?;
+        let change = &*self.removal_as_reset(change)?;
         let keep_error = || Refusal::Kept {
             available: self.record.levels.available(),
             quantity: change.quantity.get(),
-            keep: change.units_to_keep(),
+            keep: change.units_to_keep_available(),
         };
         let (after, held, hold) = match hold::apply_change(self, hold, change) {
             // The request has set `keep`, a number of units that must stay available after it.
             // Report the shortage with that number, because a plain "insufficient stock" would
             // suggest that the caller can have all available units.
             Err(Refusal::Levels(LevelsError::InsufficientStock { .. }))
-                if change.units_to_keep() > 0 =>
+                if change.units_to_keep_available() > 0 =>
             {
                 return Err(keep_error());
             }
             applied => applied?,
         };
-        if after.available() < change.units_to_keep() {
+        if after.available() < change.units_to_keep_available() {
             return Err(keep_error());
         }
         let record = StockRecord {
@@ -72,12 +72,12 @@ impl StockRow {
 
     /// Converts a removal into the equivalent reset, which is what the log records. Other changes
     /// stay as they are.
-    fn resolve_removal<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, Refusal> {
+    fn removal_as_reset<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, Refusal> {
         if change.intent != Intent::Remove {
             return Ok(Cow::Borrowed(change));
         }
         Ok(Cow::Owned(Change {
-            quantity: self.record.levels.stock_without(change.quantity)?,
+            quantity: self.record.levels.stock_after_removing(change.quantity)?,
             intent: Intent::Plain,
             ..change.clone()
         }))

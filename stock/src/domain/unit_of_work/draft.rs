@@ -56,7 +56,7 @@ impl<'a> Draft<'a> {
     /// it has changed.
     pub(super) fn apply(&mut self, line: usize, change: &Change) -> Result<StockKey, Rejection> {
         let Changed { row, hold, entry } = match change.intent {
-            Intent::FirstOf(_) => self.lock_in_first_warehouse(change)?,
+            Intent::FirstOf(_) => self.lock_in_first_warehouse_with_units(change)?,
             _ => self.compute_change(change)?,
         };
         let record = row.record;
@@ -106,7 +106,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Tries the warehouses in order, skipping those that have no such record or too few units.
-    fn lock_in_first_warehouse(&self, change: &Change) -> Result<Changed, Rejection> {
+    fn lock_in_first_warehouse_with_units(&self, change: &Change) -> Result<Changed, Rejection> {
         let mut first = None;
         let mut most = 0;
         for key in change.candidate_keys() {
@@ -121,7 +121,7 @@ impl<'a> Draft<'a> {
                 Err(Rejection::Refused { .. }) => {}
                 decided => return decided,
             }
-            most = most.max(available.saturating_sub(change.units_to_keep()));
+            most = most.max(available.saturating_sub(change.units_to_keep_available()));
             first = first.or(Some(key));
         }
         let quantity = change.quantity.get();

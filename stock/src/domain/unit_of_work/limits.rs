@@ -44,7 +44,7 @@ impl Draft<'_> {
 
     /// Checks the limits of the products that the request has locked, and adds customer rows that
     /// record the checks.
-    pub(super) fn check_limits(
+    pub(super) fn check_and_record_purchase_limits(
         &mut self,
         order_id: &OrderId,
         customer: &Customer,

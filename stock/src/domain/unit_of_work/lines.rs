@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::draft::{Draft, Edits};
 use super::result::{Rejection, RejectionWithLine};
 use crate::domain::hold::{Held, HoldState, Refusal};
-use crate::domain::hold_row::{HoldRow, lost_units};
+use crate::domain::hold_row::{HoldRow, lost_units_per_hold};
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::request::{Change, OrderKind, Portion, WholeOrder};
@@ -22,7 +22,7 @@ struct RequestLine<'a> {
 impl WholeOrder {
     /// Returns the records that the lines need: where the order holds a line's variant, and where a
     /// payment may lock lost units again.
-    pub(crate) fn records_of_lines(&self, holds: &[&HoldRow]) -> Vec<StockKey> {
+    pub(crate) fn records_needed_by_lines(&self, holds: &[&HoldRow]) -> Vec<StockKey> {
         let variants: BTreeSet<_> = self
             .kind
             .lines()
@@ -32,7 +32,7 @@ impl WholeOrder {
         let mut keys: Vec<_> = holds.iter().map(|row| row.hold.key).collect();
         keys.retain(|key| variants.contains(&key.variant_id));
         if self.is_payment_of_lines() {
-            let lost = holds.iter().filter(|row| row.has_losses());
+            let lost = holds.iter().filter(|row| row.has_lost_or_replaced_units());
             let lost: BTreeSet<_> = lost.map(|row| row.hold.key.variant_id).collect();
             let late = self
                 .kind
@@ -60,7 +60,7 @@ impl Draft<'_> {
     ///
     /// NOTE: the draft must have no edits yet.
     pub(super) fn move_lines(&mut self, order: &WholeOrder) -> Result<(), RejectionWithLine> {
-        let needed = order.records_of_lines(&self.holds_of(&order.order_id));
+        let needed = order.records_needed_by_lines(&self.holds_of(&order.order_id));
         order.require_rows_locked(&self.request.keys(), needed.into_iter())?;
         let line = |(index, portion)| RequestLine {
             order,
@@ -90,13 +90,13 @@ impl Draft<'_> {
         let holds = self.holds_of_variant(&line.order.order_id, line.portion.variant_id);
         let mut missing = line.portion.quantity.get();
         let mut moves = Vec::new();
-        for row in line.source_holds(&holds) {
+        for row in line.holds_in_taking_order(&holds) {
             let units = missing.min(line.movable_units(row));
             moves.extend((units > 0).then_some((row.hold.key, units)));
             missing -= units;
         }
         let keys = holds.iter().map(|row| row.hold.key);
-        let lost: Vec<_> = keys.zip(lost_units(&holds)).collect();
+        let lost: Vec<_> = keys.zip(lost_units_per_hold(&holds)).collect();
         let may_be_late = line.order.kind.is_payment()
             && holds.iter().all(|row| row.totals.is_some())
             && missing <= lost.iter().map(|(_, units)| units).sum();
@@ -107,7 +107,7 @@ impl Draft<'_> {
             self.move_units(line, key, units)?;
         }
         if missing > 0 {
-            self.pay_late(line, missing, lost)?;
+            self.relock_and_pay_lost_units(line, missing, lost)?;
         }
         Ok(())
     }
@@ -135,7 +135,7 @@ impl Draft<'_> {
 
     /// Locks `missing` units again, and pays them. `lost` has the lost units of each record of the
     /// variant.
-    fn pay_late(
+    fn relock_and_pay_lost_units(
         &mut self,
         line: RequestLine<'_>,
         mut missing: u64,
@@ -172,7 +172,7 @@ impl Draft<'_> {
                 missing -= units;
             }
         }
-        self.settle_losses(line.order, portion.variant_id);
+        self.settle_losses_after_late_payment(line.order, portion.variant_id);
         Ok(())
     }
 
@@ -212,7 +212,7 @@ impl RequestLine<'_> {
     /// Returns the holds in the order in which the line takes from them. A line with several
     /// warehouses prefers one that has the whole quantity, as its lock did, so that it leaves the
     /// units of other lines alone.
-    fn source_holds<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
+    fn holds_in_taking_order<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
         let mut named = self.holds_in_named_warehouses(holds);
         if self.portion.warehouse_ids.len() > 1 {
             named.sort_by_key(|row| self.movable_units(row) < self.portion.quantity.get());

@@ -3,7 +3,7 @@
 use super::draft::Draft;
 use super::result::Rejection;
 use crate::domain::hold::HoldState;
-use crate::domain::hold_row::{HoldRow, LostLine, lost_units};
+use crate::domain::hold_row::{HoldRow, LostLine, lost_units_per_hold};
 use crate::domain::operation::Id;
 use crate::domain::request::{MAX_ORDER_RECORDS, WholeOrder};
 
@@ -24,8 +24,8 @@ impl Draft<'_> {
             let replaces = holds
                 .iter()
                 .any(|row| has_replaced(row) && is_locked_here(row));
-            for (row, lost) in holds.iter().zip(lost_units(holds)) {
-                if replaces && row.has_losses() {
+            for (row, lost) in holds.iter().zip(lost_units_per_hold(holds)) {
+                if replaces && row.has_lost_or_replaced_units() {
                     rows.push(with_settled_losses(row, lost));
                 } else if row.hold.lapsed {
                     rows.push((*row).clone());
@@ -46,11 +46,11 @@ impl Draft<'_> {
     ///
     /// Every hold with losses is written, so that two late payments conflict even if they run on
     /// different nodes of a database cluster.
-    pub(super) fn settle_losses(&mut self, order: &WholeOrder, variant_id: Id) {
+    pub(super) fn settle_losses_after_late_payment(&mut self, order: &WholeOrder, variant_id: Id) {
         let holds = self.holds_of_variant(&order.order_id, variant_id);
         let mut rows = Vec::new();
-        for (row, lost) in holds.iter().zip(lost_units(&holds)) {
-            if row.has_losses() {
+        for (row, lost) in holds.iter().zip(lost_units_per_hold(&holds)) {
+            if row.has_lost_or_replaced_units() {
                 let before = self
                     .state
                     .holds
@@ -71,7 +71,7 @@ impl Draft<'_> {
         let mut lines = Vec::new();
         for holds in self.holds_of(&order.order_id).chunk_by(is_same_variant) {
             let is_known = holds.iter().all(|row| row.totals.is_some());
-            for (row, lost) in holds.iter().zip(lost_units(holds)) {
+            for (row, lost) in holds.iter().zip(lost_units_per_hold(holds)) {
                 let has_expired = row.hold.lapsed || row.hold.state == HoldState::Expired;
                 if lost > 0 || (row.totals.is_none() && has_expired) {
                     lines.push(LostLine {

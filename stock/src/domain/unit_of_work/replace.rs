@@ -18,7 +18,7 @@ use crate::domain::request::{Change, Intent, MAX_CHANGES, OrderKind, WholeOrder}
 
 /// For each record, the units that the order has locked and that no line of the new cart has taken
 /// yet.
-type SpareUnits = BTreeMap<StockKey, u64>;
+type UnassignedLockedUnits = BTreeMap<StockKey, u64>;
 
 impl WholeOrder {
     /// The records whose holds a replacement or a cancellation has to write.
@@ -46,8 +46,9 @@ impl Draft<'_> {
         let lines = &self.request.changes;
         self.give_up_expired_units(order)?;
         let holds = self.holds_of(&order.order_id);
-        let mut spare =
-            SpareUnits::from_iter(holds.iter().map(|row| (row.hold.key, row.hold.held.locked)));
+        let mut spare = UnassignedLockedUnits::from_iter(
+            holds.iter().map(|row| (row.hold.key, row.hold.held.locked)),
+        );
         let claims = assign_spare_units(lines, &mut spare);
         let last_lines: BTreeMap<Id, usize> = lines
             .iter()
@@ -59,7 +60,7 @@ impl Draft<'_> {
             *spare.entry(claimed_key).or_default() += claimed;
             let is_last = last_lines[&line.key.variant_id] == index;
             let placed = self
-                .change_for_line(line, &mut spare, is_last)
+                .choose_record_and_change(line, &mut spare, is_last)
                 .and_then(|change| self.apply(index, &change));
             let key = placed.map_err(|rejection| rejection.at_line(index))?;
             if let Some(mut row) = self.hold(&order.order_id, key).cloned() {
@@ -71,7 +72,7 @@ impl Draft<'_> {
             for (key, units) in spare.into_iter().filter(|(_, units)| *units > 0) {
                 self.apply(
                     lines.len(),
-                    &change_from_line(line, key, Operation::Unlock, units)?,
+                    &change_on_behalf_of_line(line, key, Operation::Unlock, units)?,
                 )?;
             }
         }
@@ -89,7 +90,7 @@ impl Draft<'_> {
         let next = revisions.last().map_or(0, |row| row.position + 1);
         self.edits
             .customer_rows
-            .push(CustomerRow::revision(&order.order_id, next));
+            .push(CustomerRow::for_cart_revision(&order.order_id, next));
         Ok(())
     }
 
@@ -97,10 +98,10 @@ impl Draft<'_> {
     /// that makes up the difference.
     ///
     /// The last line of a variant also unlocks the units that are left over in its record.
-    fn change_for_line(
+    fn choose_record_and_change(
         &self,
         line: &Change,
-        spare: &mut SpareUnits,
+        spare: &mut UnassignedLockedUnits,
         is_last: bool,
     ) -> Result<Change, Rejection> {
         let quantity = line.quantity.get();
@@ -109,16 +110,20 @@ impl Draft<'_> {
         let own = quantity.min(*units);
         *units -= own;
         if is_last && *units > 0 {
-            return change_from_line(line, key, Operation::Unlock, std::mem::take(units));
+            return change_on_behalf_of_line(line, key, Operation::Unlock, std::mem::take(units));
         }
-        change_from_line(line, key, Operation::Lock, quantity - own)
+        change_on_behalf_of_line(line, key, Operation::Lock, quantity - own)
     }
 
     /// Chooses a record that can supply all units of a line, counting those that the order has
     /// already locked. Prefers the record in which the order has the most.
-    fn choose_record(&self, line: &Change, spare: &SpareUnits) -> Result<StockKey, Rejection> {
+    fn choose_record(
+        &self,
+        line: &Change,
+        spare: &UnassignedLockedUnits,
+    ) -> Result<StockKey, Rejection> {
         let quantity = line.quantity.get();
-        let keep = line.units_to_keep();
+        let keep = line.units_to_keep_available();
         let offer = |key| {
             Some((
                 key,
@@ -177,7 +182,7 @@ impl Draft<'_> {
             moves.push((*key, Operation::Unlock, 0));
         }
         for (key, operation, units) in moves {
-            let change = order.hold_change(key, to_quantity(key, units)?);
+            let change = order.change_for_hold(key, to_quantity(key, units)?);
             self.apply(
                 0,
                 &Change {
@@ -218,7 +223,7 @@ impl Draft<'_> {
 ///
 /// Lines with fewer warehouses choose first. Otherwise a line for "warehouse 0 or 1" could take the
 /// only unit that a later line for "warehouse 0" can get.
-fn assign_spare_units(lines: &[Change], spare: &mut SpareUnits) -> Vec<(StockKey, u64)> {
+fn assign_spare_units(lines: &[Change], spare: &mut UnassignedLockedUnits) -> Vec<(StockKey, u64)> {
     let mut claims = Vec::from_iter(lines.iter().map(|line| (line.key, 0)));
     let mut narrowest_first = Vec::from_iter(lines.iter().zip(&mut claims));
     narrowest_first.sort_by_key(|(line, _)| line.candidate_keys().count());
@@ -238,7 +243,7 @@ fn assign_spare_units(lines: &[Change], spare: &mut SpareUnits) -> Vec<(StockKey
 
 /// Builds a change that moves `units` units on behalf of a line. A lock of zero units only sets the
 /// hold's expiry.
-fn change_from_line(
+fn change_on_behalf_of_line(
     line: &Change,
     key: StockKey,
     operation: Operation,
@@ -259,12 +264,12 @@ fn change_from_line(
     })
 }
 
-fn spare_units_in(spare: &SpareUnits, key: StockKey) -> u64 {
+fn spare_units_in(spare: &UnassignedLockedUnits, key: StockKey) -> u64 {
     spare.get(&key).copied().unwrap_or(0)
 }
 
 fn has_expired_units(row: &HoldRow) -> bool {
-    row.hold.lapsed || row.has_losses()
+    row.hold.lapsed || row.has_lost_or_replaced_units()
 }
 
 fn to_quantity(key: StockKey, units: u64) -> Result<Quantity, Rejection> {

@@ -12,7 +12,10 @@ impl WholeOrder {
     /// Returns the changes of an extension, or of a move without lines: one for each hold that has
     /// units to extend or to move, sorted by record. `holds` must include at least the open and the
     /// lapsed holds of the order.
-    pub(crate) fn changes_of_holds(&self, holds: &[&HoldRow]) -> Result<Vec<Change>, Rejection> {
+    pub(crate) fn changes_derived_from_holds(
+        &self,
+        holds: &[&HoldRow],
+    ) -> Result<Vec<Change>, Rejection> {
         let is_extension = matches!(self.kind, OrderKind::Extend { .. });
         let holds: Vec<_> = holds.iter().map(|row| &row.hold).collect();
         // Reject a payment or an extension if one of the order's holds has expired. Applying it to
@@ -31,7 +34,7 @@ impl WholeOrder {
             };
             let quantity = Quantity::new(units)
                 .map_err(|error| Rejection::refused(hold.key, LevelsError::from(error)))?;
-            changes.push(self.hold_change(hold.key, quantity));
+            changes.push(self.change_for_hold(hold.key, quantity));
         }
         if changes.is_empty() {
             return Err(self.nothing_to_move_error(&holds));

@@ -53,7 +53,7 @@ impl Queue {
             .send(queued)
             .map_err(|_| RepositoryError::Overloaded)?;
         if failpoint::planted("redlocked-answered-early") {
-            return respond_early(request_id, result).await;
+            return respond_before_commit(request_id, result).await;
         }
         result.await.unwrap_or_else(|_| {
             // The channel closed without a result, which happens only if the transaction has
@@ -119,7 +119,7 @@ impl QueuedJob {
     }
 
     /// Whether the caller is still waiting for the result.
-    pub(super) fn is_awaited(&self) -> bool {
+    pub(super) fn is_caller_waiting(&self) -> bool {
         !self.caller.is_closed()
     }
 
@@ -136,7 +136,10 @@ impl QueuedJob {
 
 /// A planted bug: responds before the commit if that takes more than a moment. The job keeps
 /// running.
-async fn respond_early(request_id: RequestId, result: oneshot::Receiver<JobResult>) -> JobResult {
+async fn respond_before_commit(
+    request_id: RequestId,
+    result: oneshot::Receiver<JobResult>,
+) -> JobResult {
     match tokio::time::timeout(Duration::from_millis(2), tokio::spawn(result)).await {
         Ok(Ok(Ok(result))) => result,
         _ => Ok(Answer {

@@ -44,7 +44,7 @@ fn basket(wait: Duration) -> (QueuedJob, oneshot::Receiver<JobResult>) {
     QueuedJob::new(Job::new(Request::batch(changes.into())), wait)
 }
 
-fn selection(jobs: Vec<QueuedJob>, lock_wait: LockWait) -> SelectedJobs {
+fn selection(jobs: Vec<QueuedJob>, lock_wait: RowLockWait) -> SelectedJobs {
     SelectedJobs {
         jobs,
         leases: Leases::new(),
@@ -57,13 +57,13 @@ async fn a_request_past_its_deadline_is_rejected_at_once_if_its_rows_are_locked(
     let (mut commit_loop, _folder) = commit_loop().await;
     let (late, mut response) = basket(Duration::ZERO);
     let outcome = JobOutcome::RowsLocked(vec![(key(1), 0)]);
-    commit_loop.finish_transaction(selection(vec![late], LockWait::Short), vec![outcome]);
+    commit_loop.finish_transaction(selection(vec![late], RowLockWait::Short), vec![outcome]);
     assert_eq!(
         response
             .try_recv()
             .unwrap()
             .unwrap_err()
-            .into_error()
+            .into_repository_error()
             .code(),
         "store_conflict"
     );
@@ -73,8 +73,8 @@ async fn a_request_past_its_deadline_is_rejected_at_once_if_its_rows_are_locked(
 #[tokio::test]
 async fn a_retry_waits_longer_for_row_locks_only_if_its_batch_has_no_overdue_request() {
     for (wait, expected) in [
-        (MINUTE, LockWait::Medium),
-        (Duration::ZERO, LockWait::Short),
+        (MINUTE, RowLockWait::Medium),
+        (Duration::ZERO, RowLockWait::Short),
     ] {
         let (mut commit_loop, _folder) = commit_loop().await;
         let ((mut retry, _first_response), (other, _second_response)) =
@@ -88,7 +88,7 @@ async fn a_retry_waits_longer_for_row_locks_only_if_its_batch_has_no_overdue_req
 
 #[tokio::test]
 async fn a_row_is_no_longer_marked_stuck_once_a_wait_for_its_lock_succeeds() {
-    for lock_wait in [LockWait::None, LockWait::Short, LockWait::Medium] {
+    for lock_wait in [RowLockWait::None, RowLockWait::Short, RowLockWait::Medium] {
         let (mut commit_loop, _folder) = commit_loop().await;
         commit_loop.stuck_rows.add([(key(1), 0)].into());
         let waiter = commit_loop.row_waiter.task.spawn(async { Some(key(1)) });

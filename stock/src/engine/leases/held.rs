@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use redlock::Guard;
 
 #[derive(Debug, Clone, Copy)]
-struct LeaseTerms {
+struct LeaseTimeLimits {
     /// After this time the process releases the lease, and asks again.
     turn_length: Duration,
     /// How long the lease may go unused before it is released.
@@ -13,7 +13,7 @@ struct LeaseTerms {
 }
 
 /// The terms while no other process waits for the record.
-const UNCONTENDED_TERMS: LeaseTerms = LeaseTerms {
+const UNCONTENDED_TIME_LIMITS: LeaseTimeLimits = LeaseTimeLimits {
     turn_length: Duration::from_millis(250),
     idle_timeout: Duration::from_millis(200),
 };
@@ -23,7 +23,7 @@ const UNCONTENDED_TERMS: LeaseTerms = LeaseTerms {
 /// The turn is short, because a request waits for the turn of every process ahead of it: 30 ms
 /// behind three processes. A much shorter turn would lower the throughput, because nothing is
 /// written during a hand-over, which takes about as long as a transaction.
-const CONTENDED_TERMS: LeaseTerms = LeaseTerms {
+const CONTENDED_TIME_LIMITS: LeaseTimeLimits = LeaseTimeLimits {
     turn_length: Duration::from_millis(10),
     idle_timeout: Duration::from_millis(2),
 };
@@ -31,7 +31,7 @@ const CONTENDED_TERMS: LeaseTerms = LeaseTerms {
 /// The terms for an instance of the service while no other program is waiting. Instances do not
 /// wait for each other, so turns can be longer. That helps, because a job that arrives as a turn
 /// ends misses a transaction, and delays the other jobs that were forwarded in the same message.
-const INSTANCE_TERMS: LeaseTerms = LeaseTerms {
+const INSTANCE_TIME_LIMITS: LeaseTimeLimits = LeaseTimeLimits {
     turn_length: Duration::from_secs(1),
     idle_timeout: Duration::from_millis(800),
 };
@@ -54,7 +54,7 @@ pub(super) struct HeldLease {
     /// When the commit loop last chose a job to run under this lease. `None` before the first use.
     pub(super) used_at: Option<Instant>,
     granted_at: Instant,
-    terms: LeaseTerms,
+    terms: LeaseTimeLimits,
 }
 
 impl HeldLease {
@@ -65,9 +65,9 @@ impl HeldLease {
         now: Instant,
     ) -> Self {
         let terms = match queuing {
-            _ if is_contended => CONTENDED_TERMS,
-            LeaseQueuing::BehindAll => UNCONTENDED_TERMS,
-            LeaseQueuing::BehindPrograms => INSTANCE_TERMS,
+            _ if is_contended => CONTENDED_TIME_LIMITS,
+            LeaseQueuing::BehindAll => UNCONTENDED_TIME_LIMITS,
+            LeaseQueuing::BehindPrograms => INSTANCE_TIME_LIMITS,
         };
         Self {
             guard,

@@ -32,7 +32,7 @@ const MIN_HOLDER_POLL_INTERVAL: Duration = Duration::from_millis(3);
 const MAX_HOLDER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The capacity of the cache of records that are known to exist.
-const MAX_KNOWN_RECORDS: usize = 100_000;
+const MAX_CACHED_EXISTING_RECORDS: usize = 100_000;
 
 /// The result of a request for a lease.
 pub(in crate::engine) enum LeaseResponse {
@@ -66,7 +66,7 @@ impl LeaseRequester {
             store,
             redlock,
             queuing,
-            existing: Cache::new(MAX_KNOWN_RECORDS),
+            existing: Cache::new(MAX_CACHED_EXISTING_RECORDS),
         }
     }
 
@@ -87,7 +87,7 @@ impl LeaseRequester {
         if self.queuing == LeaseQueuing::BehindAll {
             return self.wait_for_lease(&wanted).await;
         }
-        if is_first && let Some(response) = self.try_once(&wanted).await {
+        if is_first && let Some(response) = self.try_acquire_without_waiting(&wanted).await {
             return response;
         }
         tokio::select! {
@@ -110,7 +110,7 @@ impl LeaseRequester {
 
     /// Tries to acquire the lease without waiting. Returns `None` if this instance has to wait for
     /// the lease.
-    async fn try_once(&self, wanted: &WantedLease) -> Option<LeaseResponse> {
+    async fn try_acquire_without_waiting(&self, wanted: &WantedLease) -> Option<LeaseResponse> {
         let asked_at = Instant::now();
         match self.lock(wanted, Duration::ZERO).await {
             Ok(guard) => Some(LeaseResponse::Granted(guard)),

@@ -110,7 +110,7 @@ impl LeaseTable {
         now: Instant,
     ) -> Admission {
         self.request_if_needed(key, deadline, now);
-        if let Some(lease) = self.use_lease(key, deadline, now) {
+        if let Some(lease) = self.use_or_request_lease(key, deadline, now) {
             return Admission::UnderLease(lease);
         }
         let has_quorum = self.no_quorum_until.is_none();
@@ -124,7 +124,12 @@ impl LeaseTable {
 
     /// Returns the lease of a record, and marks it as used. If the lease is lost or its turn is
     /// over, requests a new lease and returns `None`.
-    fn use_lease(&mut self, key: StockKey, deadline: Instant, now: Instant) -> Option<Lease> {
+    fn use_or_request_lease(
+        &mut self,
+        key: StockKey,
+        deadline: Instant,
+        now: Instant,
+    ) -> Option<Lease> {
         let Some(LeaseState::Held(held)) = self.records.get_mut(&key) else {
             return None;
         };
@@ -179,7 +184,13 @@ impl LeaseTable {
     }
 
     /// Stores a granted lease. `is_contended` says whether other processes want the lease.
-    pub(super) fn grant(&mut self, key: StockKey, guard: Guard, is_contended: bool, now: Instant) {
+    pub(super) fn store_granted(
+        &mut self,
+        key: StockKey,
+        guard: Guard,
+        is_contended: bool,
+        now: Instant,
+    ) {
         let held = HeldLease::new(guard, is_contended, self.queuing, now);
         self.records.insert(key, LeaseState::Held(held));
     }

@@ -10,10 +10,10 @@ use crate::domain::log::FullEntry;
 use crate::domain::unit_of_work::Changeset;
 use crate::failpoint::{self, planted};
 use crate::store::conflict::ConflictCause;
-use crate::store::{LockWait, LockedData, StoreError, Transaction, TransactionNeeds};
+use crate::store::{LockedData, RowLockWait, StoreError, Transaction, TransactionNeeds};
 
 pub(super) async fn begin(batch: &Batch<'_, '_>) -> Result<Transaction, StoreError> {
-    if failpoint::is_stalled() {
+    if failpoint::is_planted_stall_active() {
         return Err(ConflictCause::RowsLocked.into());
     }
     steps::begin(batch).await
@@ -75,7 +75,7 @@ pub(super) async fn commit(
 /// Marks a point at which tests can stop the process. The point is named `{repository}-{moment}`.
 fn reach_failpoint(batch: &Batch<'_, '_>, moment: &str) {
     let repository = match batch.lock_wait {
-        LockWait::Long => "row-lock",
+        RowLockWait::Long => "row-lock",
         _ => "redlocked",
     };
     failpoint::reached(&format!("{repository}-{moment}"));
@@ -95,7 +95,7 @@ async fn read_without_locks(
     let requests: Vec<_> = batch.jobs().map(|job| &*job.request).collect();
     let read = transaction.lock_and_read(TransactionNeeds {
         keys: &[],
-        wait: LockWait::Long,
+        wait: RowLockWait::Long,
         requests: &requests,
         fence: false,
     });

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Batch, JobOutcome};
 use crate::error_chain::chain;
-use crate::store::{LockWait, StoreError};
+use crate::store::{RowLockWait, StoreError};
 
 /// How many times a batch with a single job is tried if it keeps conflicting with other
 /// transactions.
@@ -23,7 +23,7 @@ impl Batch<'_, '_> {
     /// batch.
     pub(super) async fn batches_to_retry(mut self, error: &StoreError) -> Vec<Self> {
         tracing::debug!(error = %chain(error), requests = self.members.len(), "a transaction was rolled back");
-        if error.is_denied() && self.fail_forwarded_jobs(error) {
+        if error.is_missing_privilege() && self.return_forwarded_jobs_to_senders(error) {
             tracing::warn!(
                 error = %chain(error),
                 "the database user is missing a privilege; this instance will return forwarded \
@@ -69,7 +69,7 @@ impl Batch<'_, '_> {
 
     /// Fails the forwarded jobs, so that their senders run them. Only these jobs need database
     /// privileges on the forwarding fence. Returns whether there were any.
-    fn fail_forwarded_jobs(&mut self, error: &StoreError) -> bool {
+    fn return_forwarded_jobs_to_senders(&mut self, error: &StoreError) -> bool {
         self.remove_jobs(|job| {
             job.forwarded
                 .map(|_| JobOutcome::Finished(Err(error.clone().into())))
@@ -79,7 +79,7 @@ impl Batch<'_, '_> {
     /// Sleeps for a random time, so that conflicting transactions retry at different moments. The
     /// commit loop never pauses, because all other jobs of the instance wait behind it.
     async fn back_off(&self) {
-        if self.lock_wait == LockWait::Long {
+        if self.lock_wait == RowLockWait::Long {
             let pause = rand::random_range(0..=BACKOFF_STEP_MS * u64::from(self.conflicts));
             tokio::time::sleep(Duration::from_millis(pause)).await;
         }

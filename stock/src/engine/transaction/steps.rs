@@ -11,7 +11,7 @@ use crate::domain::unit_of_work::Changeset;
 use crate::engine::error::RepositoryError;
 use crate::engine::job::JobError;
 use crate::store::conflict::ConflictCause;
-use crate::store::{LockWait, LockedData, StoreError, Transaction, TransactionNeeds};
+use crate::store::{LockedData, RowLockWait, StoreError, Transaction, TransactionNeeds};
 
 pub(super) async fn begin(batch: &Batch<'_, '_>) -> Result<Transaction, StoreError> {
     batch.store.begin().await
@@ -30,16 +30,16 @@ pub(super) async fn lock(
         keys: &keys,
         wait: batch.lock_wait,
         requests: &requests,
-        fence: batch.forwarding_fence().is_some(),
+        fence: batch.expected_forwarding_fence().is_some(),
     };
     let locked = loop {
         match transaction.lock_and_read(needs).await? {
             Some(locked) => break locked,
-            None => needs.wait = LockWait::None,
+            None => needs.wait = RowLockWait::None,
         }
     };
-    if needs.wait == LockWait::None {
-        remove_blocked_jobs(batch, transaction, keys, &locked.rows).await?;
+    if needs.wait == RowLockWait::None {
+        remove_jobs_with_blocked_rows(batch, transaction, keys, &locked.rows).await?;
     }
     remove_jobs_with_stale_leases(batch, &locked.rows);
     batch.remove_jobs(|job| {
@@ -56,7 +56,7 @@ pub(super) async fn lock(
 
 /// Removes the jobs that need a row which another transaction has locked. `free` are the rows that
 /// this transaction has locked.
-async fn remove_blocked_jobs(
+async fn remove_jobs_with_blocked_rows(
     batch: &mut Batch<'_, '_>,
     transaction: &mut Transaction,
     mut keys: Vec<StockKey>,
@@ -131,7 +131,7 @@ pub(super) async fn commit(
     transaction: Transaction,
 ) -> Result<(), StoreError> {
     let sent = Instant::now();
-    let committed = match batch.forwarding_fence() {
+    let committed = match batch.expected_forwarding_fence() {
         Some(value) => transaction.commit_if_fence_is(value).await,
         None => transaction.commit().await,
     };

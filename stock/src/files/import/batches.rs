@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::Sku;
-use crate::files::error::Problem;
+use crate::files::error::RowProblem;
 use crate::files::quoting::quoted;
-use crate::files::read::columns::Role;
+use crate::files::read::columns::ColumnRole;
 use crate::files::read::file::StockFile;
 use crate::files::read::reader::RowReader;
 use crate::files::read::rows::{RecordName, Row, RowEntry};
@@ -82,8 +82,8 @@ impl<'a> BatchReader<'a> {
         if entries.is_empty() {
             return Ok(None);
         }
-        let names: Vec<_> = entries.iter().flat_map(RowEntry::names).collect();
-        let mut known = StoredData::read(self.inventory, &names).await?;
+        let names: Vec<_> = entries.iter().flat_map(RowEntry::name_or_guesses).collect();
+        let mut known = StoredBatchData::read(self.inventory, &names).await?;
         known
             .read_products(self.inventory, self.file, &entries)
             .await?;
@@ -95,7 +95,7 @@ impl<'a> BatchReader<'a> {
             .iter()
             .filter(|entry| is_delivery && entry.content.is_err());
         let invalid_targets = invalid
-            .flat_map(|entry| known.invalid_targets(entry))
+            .flat_map(|entry| known.targets_of_invalid_row(entry))
             .collect();
         Ok(Some(Batch {
             entries,
@@ -119,7 +119,7 @@ fn batch_size(database: &DatabaseUrl, rows: usize) -> usize {
 
 /// The variants, SKUs, records and products that the inventory holds for one batch of rows.
 #[derive(Default)]
-struct StoredData {
+struct StoredBatchData {
     variants: HashMap<Sku, Id>,
     /// The current SKUs of the variants to which a row would assign a new one.
     skus: HashMap<Id, Sku>,
@@ -128,7 +128,7 @@ struct StoredData {
     products: HashMap<Id, Vec<Id>>,
 }
 
-impl StoredData {
+impl StoredBatchData {
     async fn read(inventory: &Inventory, names: &[&RecordName]) -> Result<Self, Error> {
         let skus: Vec<_> = names.iter().filter_map(|name| name.sku.clone()).collect();
         let mut known = Self {
@@ -152,7 +152,7 @@ impl StoredData {
     ) -> Result<(), Error> {
         let variant_ids: Vec<_> = entries
             .iter()
-            .filter_map(RowEntry::row)
+            .filter_map(RowEntry::valid_row)
             .filter(|row| row.product_id.is_some())
             .filter_map(|row| self.keys(&row.name).next())
             .filter(|key| file.options.regroup || !self.records.contains_key(key))
@@ -184,17 +184,17 @@ impl StoredData {
         })
     }
 
-    fn invalid_targets(&self, entry: &RowEntry<ResolvedRow>) -> Vec<InvalidRowTarget> {
+    fn targets_of_invalid_row(&self, entry: &RowEntry<ResolvedRow>) -> Vec<InvalidRowTarget> {
         let target = |name: &RecordName| InvalidRowTarget {
             line: entry.line,
             sku: name.sku.clone(),
             variant_ids: self.keys(name).map(|key| key.variant_id).collect(),
             warehouse_id: entry.name.as_ref().map(|name| name.warehouse_id),
         };
-        entry.names().map(target).collect()
+        entry.name_or_guesses().map(target).collect()
     }
 
-    fn resolve(&self, row: Row, file: &StockFile) -> Result<ResolvedRow, Problem> {
+    fn resolve(&self, row: Row, file: &StockFile) -> Result<ResolvedRow, RowProblem> {
         let key = self.keys(&row.name).next();
         let columns = file.columns();
         let products = key.and_then(|key| self.products.get(&key.variant_id));
@@ -206,29 +206,37 @@ impl StoredData {
             record: key.and_then(|key| self.records.get(&key).copied()),
             row,
         };
-        self.check_sku_binding(&resolved, file)?;
-        check_record(&resolved, file)?;
-        if columns.position(Role::Quantity).is_none()
+        self.check_sku_matches_variant_id(&resolved, file)?;
+        check_product_and_open_orders(&resolved, file)?;
+        if columns.position(ColumnRole::Quantity).is_none()
             && !resolved.row.has_units()
             && products.is_none()
         {
             let cause = "the item does not exist, and the file has no quantity to create it with";
-            return Err(resolved
-                .row
-                .problem(columns, resolved.row.name.role(), cause));
+            return Err(resolved.row.problem_in_column(
+                columns,
+                resolved.row.name.identifying_role(),
+                cause,
+            ));
         }
         Ok(resolved)
     }
 
-    fn check_sku_binding(&self, resolved: &ResolvedRow, file: &StockFile) -> Result<(), Problem> {
+    fn check_sku_matches_variant_id(
+        &self,
+        resolved: &ResolvedRow,
+        file: &StockFile,
+    ) -> Result<(), RowProblem> {
         let columns = file.columns();
         let (Some(named), Some(bound)) = (resolved.row.name.variant_id, resolved.variant_id) else {
             return Ok(());
         };
         if named != bound {
             let cause = format!("this row's SKU belongs to variant {bound}");
-            let cause = columns.with_supplier_id_advice(Role::VariantId, cause);
-            return Err(resolved.row.problem(columns, Role::VariantId, cause));
+            let cause = columns.with_supplier_id_advice(ColumnRole::VariantId, cause);
+            return Err(resolved
+                .row
+                .problem_in_column(columns, ColumnRole::VariantId, cause));
         }
         let (Some(_), Some(other)) = (&resolved.new_sku, self.skus.get(&named)) else {
             return Ok(());
@@ -239,30 +247,32 @@ impl StoredData {
             quoted(other.as_str())
         );
         let cause = match file.options.add {
-            Some(_) => columns.with_supplier_id_advice(Role::VariantId, cause),
+            Some(_) => columns.with_supplier_id_advice(ColumnRole::VariantId, cause),
             None => format!("{cause}, or ignore this column with --column sku="),
         };
-        Err(resolved.row.problem(columns, Role::Sku, cause))
+        Err(resolved
+            .row
+            .problem_in_column(columns, ColumnRole::Sku, cause))
     }
 }
 
-fn check_record(
+fn check_product_and_open_orders(
     ResolvedRow { row, record, .. }: &ResolvedRow,
     file: &StockFile,
-) -> Result<(), Problem> {
+) -> Result<(), RowProblem> {
     let columns = file.columns();
     let regroups = file.options.regroup;
     match (record, row.product_id, row.committed) {
         (Some(record), Some(product_id), _) if product_id != record.product_id && !regroups => {
             let cause = format!("the record belongs to product {}", record.product_id);
             let cause = match file.options.add {
-                Some(_) => columns.with_supplier_id_advice(Role::ProductId, cause),
+                Some(_) => columns.with_supplier_id_advice(ColumnRole::ProductId, cause),
                 None => format!(
                     "{cause}; --regroup moves its variant to this product. To keep the record's \
                      stock, also pass --create-only"
                 ),
             };
-            Err(row.problem(columns, Role::ProductId, cause))
+            Err(row.problem_in_column(columns, ColumnRole::ProductId, cause))
         }
         (None, _, Some(committed)) if row.has_units() => {
             let advice = match columns.advice_for_available_units() {
@@ -275,7 +285,7 @@ fn check_record(
                  orders on sale again; ship or cancel the orders first{advice}. To keep the \
                  orders, see \"Moving in with open orders\" in recipes.md"
             );
-            Err(columns.problem(row.line, Some(committed.position), committed.units, cause))
+            Err(columns.cell_problem(row.line, Some(committed.position), committed.units, cause))
         }
         _ => Ok(()),
     }

@@ -9,14 +9,14 @@ use std::collections::HashMap;
 use sha2::{Digest as _, Sha256};
 
 use super::batches::{InvalidRowTarget, ResolvedRow};
-use super::plan::{Plan, RowOutcome};
+use super::plan::{RowOutcome, RowPlan};
 use crate::domain::note::Reference;
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::request::RequestId;
 use crate::domain::sku::Sku;
-use crate::files::error::Problem;
+use crate::files::error::RowProblem;
 use crate::files::quoting::quoted;
-use crate::files::read::columns::{Columns, Role};
+use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::rows::Row;
 use crate::inventory::{Error, Inventory};
 
@@ -56,7 +56,7 @@ impl BookedUnits {
         match record.and_then(|record| self.0.get(&record.key)) {
             Some(booked) if *booked == units => return RowOutcome::Booked,
             Some(booked) => {
-                return RowOutcome::Refused(quantity_conflict(
+                return RowOutcome::Refused(booked_quantity_conflict(
                     &row,
                     Some(*booked),
                     delivery,
@@ -68,7 +68,7 @@ impl BookedUnits {
         }
         let present = record.map_or(0, |record| record.levels.stock());
         match Quantity::new(present + units.get()) {
-            Ok(stock) => RowOutcome::Changed(Box::new(Plan {
+            Ok(stock) => RowOutcome::Changed(Box::new(RowPlan {
                 assigns_sku: resolved.new_sku.is_some(),
                 row,
                 record,
@@ -80,7 +80,7 @@ impl BookedUnits {
             })),
             Err(error) => {
                 let cause = format!("the stock of {} would be too large: {error}", row.name);
-                RowOutcome::Refused(row.problem(columns, Role::Quantity, cause))
+                RowOutcome::Refused(row.problem_in_column(columns, ColumnRole::Quantity, cause))
             }
         }
     }
@@ -88,12 +88,12 @@ impl BookedUnits {
 
 /// Explains that a row is refused because this delivery has already added a different quantity to
 /// its record. `booked` is that quantity, if known.
-pub(super) fn quantity_conflict(
+pub(super) fn booked_quantity_conflict(
     row: &Row,
     booked: Option<Quantity>,
     delivery: &Reference,
     columns: &Columns,
-) -> Problem {
+) -> RowProblem {
     let booked = booked.map(|units| format!(", {},", units.get()));
     let cause = format!(
         "the delivery {} has already added another quantity{} to {}. If more units have arrived, \
@@ -104,7 +104,7 @@ pub(super) fn quantity_conflict(
         booked.unwrap_or_default(),
         row.name
     );
-    row.problem(columns, Role::Quantity, cause)
+    row.problem_in_column(columns, ColumnRole::Quantity, cause)
 }
 
 /// Derives the id of the request that books a delivery for a record. The delivery id is hashed,
@@ -129,9 +129,9 @@ enum VariantRef {
 /// The records of a delivery that have an invalid row, each with the line of the first such row. If
 /// the warehouse is `None`, that row may refer to any record of the variant.
 #[derive(Debug, Default)]
-pub(super) struct IncompleteRecords(HashMap<(VariantRef, Option<Id>), u64>);
+pub(super) struct RecordsWithInvalidRows(HashMap<(VariantRef, Option<Id>), u64>);
 
-impl IncompleteRecords {
+impl RecordsWithInvalidRows {
     pub(super) fn add(&mut self, target: InvalidRowTarget) {
         let ids = target.variant_ids.into_iter().map(VariantRef::Id);
         for variant in ids.chain(target.sku.map(VariantRef::Sku)) {
@@ -142,7 +142,11 @@ impl IncompleteRecords {
 
     /// Rejects a valid row if an invalid row may list more units for the same record, because the
     /// sum would be incomplete.
-    pub(super) fn check(&self, resolved: &ResolvedRow, columns: &Columns) -> Result<(), Problem> {
+    pub(super) fn check(
+        &self,
+        resolved: &ResolvedRow,
+        columns: &Columns,
+    ) -> Result<(), RowProblem> {
         if self.0.is_empty() {
             return Ok(());
         }
@@ -158,7 +162,11 @@ impl IncompleteRecords {
                         "the invalid line {line} may have more units for this record, and a \
                          record's rows can only be booked together"
                     );
-                    return Err(resolved.row.problem(columns, name.role(), cause));
+                    return Err(resolved.row.problem_in_column(
+                        columns,
+                        name.identifying_role(),
+                        cause,
+                    ));
                 }
             }
         }

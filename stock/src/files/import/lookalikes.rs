@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use encoding_rs::{Encoding, MACINTOSH, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252};
 use unicode_normalization::UnicodeNormalization as _;
 
-use super::repeats::Claims;
+use super::repeats::LineClaims;
 use crate::domain::sku::Sku;
 use crate::files::quoting::quoted;
 use crate::files::read::number::{MAX_SPREADSHEET_DIGITS, is_digits};
@@ -39,20 +39,20 @@ const MONTH_PREFIXES: [&[&str]; 12] = [
 /// The new SKUs of a file.
 #[derive(Debug, Default)]
 pub(super) struct NewSkus {
-    texts: Claims,
-    dates: Claims,
+    texts: LineClaims,
+    dates: LineClaims,
 }
 
 impl NewSkus {
     pub(super) fn add(&mut self, line: u64, sku: &Sku) {
         self.texts.add(line, normalized(sku.as_str()), sku, ());
-        if let Some(date) = date_key_of(sku.as_str()) {
+        if let Some(date) = parse_date_key(sku.as_str()) {
             self.dates.add(line, date, sku, ());
         }
     }
 
     /// Finds the new SKUs that resemble each other.
-    pub(super) fn compare(mut self) -> Lookalikes {
+    pub(super) fn into_lookalikes(mut self) -> Lookalikes {
         let mut similar_skus = HashMap::new();
         for claims in self.texts.by_subject() {
             for claim in claims.iter().filter(|claim| claim.value != claims[0].value) {
@@ -79,14 +79,14 @@ pub(super) struct Lookalikes {
 impl Lookalikes {
     /// Checks whether any new SKU resembles this stored one. The comparison runs here because the
     /// database can only look up exact SKUs.
-    pub(super) fn compare_with(&mut self, known: &Sku) {
+    pub(super) fn compare_with_stored_sku(&mut self, known: &Sku) {
         if self.new.texts.is_empty() {
             return;
         }
         for form in damaged_forms(known.as_str()) {
             let lines = match form {
-                SkuForm::Text(text) => self.new.texts.conflicting_lines(text, known),
-                SkuForm::Date(date) => self.new.dates.conflicting_lines(date, known),
+                SkuComparisonKey::Text(text) => self.new.texts.conflicting_lines(text, known),
+                SkuComparisonKey::Date(date) => self.new.dates.conflicting_lines(date, known),
             };
             for line in lines {
                 self.similar_skus.insert(line, quoted(known.as_str()));
@@ -100,15 +100,15 @@ impl Lookalikes {
 type DateKey = [u64; 2];
 
 /// A key under which similar SKUs compare equal.
-enum SkuForm {
+enum SkuComparisonKey {
     /// Its [`normalized`] text.
     Text(String),
-    /// Its [`date_key_of`].
+    /// Its [`parse_date_key`].
     Date(DateKey),
 }
 
 /// Returns the forms that a mistyped or mangled copy of this SKU could have.
-fn damaged_forms(known: &str) -> Vec<SkuForm> {
+fn damaged_forms(known: &str) -> Vec<SkuComparisonKey> {
     let text = normalized(known);
     let mut texts = Vec::new();
     // Add `12345` for the SKU `12.345`, because a spreadsheet may read the point or the comma as a
@@ -134,10 +134,17 @@ fn damaged_forms(known: &str) -> Vec<SkuForm> {
     }
     texts.push(text);
     let date = match date_parts(known).as_deref() {
-        Some([first, second]) => Some(SkuForm::Date(date_key(first.number, second.number))),
+        Some([first, second]) => Some(SkuComparisonKey::Date(date_key(
+            first.number,
+            second.number,
+        ))),
         _ => None,
     };
-    texts.into_iter().map(SkuForm::Text).chain(date).collect()
+    texts
+        .into_iter()
+        .map(SkuComparisonKey::Text)
+        .chain(date)
+        .collect()
 }
 
 /// Normalizes a SKU, so that SKUs compare equal if they differ only in case, encoding, invisible
@@ -158,7 +165,7 @@ fn normalized(sku: &str) -> String {
 
 /// Extracts the date from text like `01-Feb`, `2026-02-01` or `1.2.2026`. Spreadsheets turn SKUs
 /// such as `1-2` or `FEB1` into these dates.
-fn date_key_of(sku: &str) -> Option<DateKey> {
+fn parse_date_key(sku: &str) -> Option<DateKey> {
     match date_parts(sku)?[..] {
         [first, second] if first.is_month || second.is_month => {
             Some(date_key(first.number, second.number))

@@ -5,8 +5,8 @@ use std::fmt;
 use super::batches::ResolvedRow;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::record::StockRecord;
-use crate::files::error::Problem;
-use crate::files::read::columns::{Columns, Role};
+use crate::files::error::RowProblem;
+use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
 use crate::files::read::options::BelowCommitted;
 use crate::files::read::rows::{RecordName, Row};
@@ -16,7 +16,7 @@ use crate::store::PageSize;
 /// What the import does with a row, or with a record that is absent from the file.
 #[derive(Debug)]
 pub(crate) enum RowOutcome {
-    Changed(Box<Plan>),
+    Changed(Box<RowPlan>),
     /// The record has this stock already.
     Unchanged,
     /// Another import of the same delivery has already added this row's units.
@@ -28,14 +28,14 @@ pub(crate) enum RowOutcome {
     /// The record exists, and the import only creates records.
     Existing,
     /// No row names the record, and its available units are removed.
-    Removed(AbsentRemoval),
-    Invalid(Problem),
+    Removed(AbsentRecordRemoval),
+    Invalid(RowProblem),
     /// The row is valid, but the present stock does not allow it.
-    Refused(Problem),
+    Refused(RowProblem),
 }
 
 impl RowOutcome {
-    pub(super) fn plan(&self) -> Option<&Plan> {
+    pub(super) fn plan(&self) -> Option<&RowPlan> {
         match self {
             Self::Changed(plan) => Some(plan),
             _ => None,
@@ -45,7 +45,7 @@ impl RowOutcome {
 
 /// The changes of one row.
 #[derive(Debug)]
-pub(crate) struct Plan {
+pub(crate) struct RowPlan {
     pub(super) row: Row,
     /// The record as it was read. If `None`, a row with units creates the record.
     pub(super) record: Option<StockRecord>,
@@ -82,19 +82,19 @@ impl Regrouping {
     }
 }
 
-impl Plan {
-    pub(crate) fn creates(&self) -> bool {
+impl RowPlan {
+    pub(crate) fn creates_record(&self) -> bool {
         self.record.is_none() && self.row.has_units()
     }
 
     /// The record whose stock is reset, if there is one.
-    pub(crate) fn resets(&self) -> Option<StockRecord> {
+    pub(crate) fn record_to_reset(&self) -> Option<StockRecord> {
         let differs = |record: &StockRecord| record.levels.stock() != self.stock.get();
         self.record.filter(differs).filter(|_| self.adds.is_none())
     }
 }
 
-impl fmt::Display for Plan {
+impl fmt::Display for RowPlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = &self.row.name;
         let stock = self.stock.get();
@@ -108,9 +108,9 @@ impl fmt::Display for Plan {
                 )?;
             }
             (None, Some(units)) => write!(f, "create {name} and add {units}, from 0 to {stock}")?,
-            (None, None) if self.creates() => write!(f, "create {name} with {stock}")?,
+            (None, None) if self.creates_record() => write!(f, "create {name} with {stock}")?,
             (None, None) => write!(f, "leave out {name}")?,
-            (Some(record), None) if self.resets().is_some() => {
+            (Some(record), None) if self.record_to_reset().is_some() => {
                 write!(f, "reset {name} from {} to {stock}", record.levels.stock())?;
             }
             (Some(_), None) => write!(f, "keep {name} at {stock}")?,
@@ -126,7 +126,7 @@ impl fmt::Display for Plan {
 }
 
 /// Decides a row's outcome by comparing it with its stored record.
-pub(super) async fn decide(
+pub(super) async fn decide_row_outcome(
     inventory: &Inventory,
     file: &StockFile,
     resolved: ResolvedRow,
@@ -142,8 +142,8 @@ pub(super) async fn decide(
     let quantity = row.quantity.map(Quantity::get);
     let expected = row.expected.map(Quantity::get);
     let stock = quantity.or(present).or(expected).unwrap_or(0);
-    let ordered = record.map_or(0, ordered_units);
-    let plan = Plan {
+    let ordered = record.map_or(0, units_in_open_orders);
+    let plan = RowPlan {
         assigns_sku: resolved.new_sku.is_some() && row.has_units(),
         row,
         record,
@@ -153,8 +153,8 @@ pub(super) async fn decide(
         adds: None,
         key: record.map(|record| record.key),
     };
-    let sets_stock = plan.creates() || plan.resets().is_some() || plan.has_shortage;
-    let has_only_products = file.columns().position(Role::Quantity).is_none();
+    let sets_stock = plan.creates_record() || plan.record_to_reset().is_some() || plan.has_shortage;
+    let has_only_products = file.columns().position(ColumnRole::Quantity).is_none();
     Ok(if sets_stock || plan.assigns_sku || regroups.is_some() {
         RowOutcome::Changed(Box::new(plan))
     } else if quantity.is_some() || has_only_products {
@@ -171,7 +171,7 @@ async fn find_refusal(
     file: &StockFile,
     row: &Row,
     record: StockRecord,
-) -> Result<Option<Problem>, Error> {
+) -> Result<Option<RowProblem>, Error> {
     let Some(quantity) = row.quantity else {
         return Ok(None);
     };
@@ -179,41 +179,47 @@ async fn find_refusal(
     let name = &row.name;
     let stock = record.levels.stock();
     if let Some(expected) = row.expected.filter(|expected| expected.get() != stock) {
-        if stock == quantity.get() && is_count_applied(inventory, record.key, expected).await? {
+        if stock == quantity.get()
+            && is_count_already_applied(inventory, record.key, expected).await?
+        {
             return Ok(None);
         }
         let cause = format!("{name} now has a stock of {stock}: count it again");
-        return Ok(Some(row.problem(columns, Role::Expected, cause)));
+        return Ok(Some(row.problem_in_column(
+            columns,
+            ColumnRole::Expected,
+            cause,
+        )));
     }
-    let is_rejected = quantity.get() < ordered_units(record)
+    let is_rejected = quantity.get() < units_in_open_orders(record)
         && file.options.below_committed == BelowCommitted::Refuse;
     let (locked, reserved) = (record.levels.locked(), record.levels.reserved());
-    Ok(is_rejected.then(|| below_committed_problem(row, columns, locked, reserved)))
+    Ok(is_rejected.then(|| below_open_orders_problem(row, columns, locked, reserved)))
 }
 
 /// Explains that a row is refused because open orders hold more than its quantity.
-pub(super) fn below_committed_problem(
+pub(super) fn below_open_orders_problem(
     row: &Row,
     columns: &Columns,
     locked: u64,
     reserved: u64,
-) -> Problem {
+) -> RowProblem {
     let cause = format!(
         "{} has {locked} locked and {reserved} reserved units, which the quantity must include. \
          Its available units stay on sale; --below-committed zero removes them",
         row.name
     );
-    row.problem(columns, Role::Quantity, cause)
+    row.problem_in_column(columns, ColumnRole::Quantity, cause)
 }
 
-pub(super) fn ordered_units(record: StockRecord) -> u64 {
+pub(super) fn units_in_open_orders(record: StockRecord) -> u64 {
     record.levels.locked() + record.levels.reserved()
 }
 
 /// Whether the count was already applied, meaning that the record's stock last changed when it was
 /// created or was reset from the `expected` stock. Otherwise a sale brought it to the counted
 /// number by coincidence, and the count is out of date.
-async fn is_count_applied(
+async fn is_count_already_applied(
     inventory: &Inventory,
     key: StockKey,
     expected: Quantity,
@@ -230,7 +236,7 @@ async fn is_count_applied(
 
 /// The removal of all available units of an absent record.
 #[derive(Debug)]
-pub(crate) struct AbsentRemoval {
+pub(crate) struct AbsentRecordRemoval {
     pub(super) key: StockKey,
     name: RecordName,
     /// The number of available units when the record was read.
@@ -239,7 +245,7 @@ pub(crate) struct AbsentRemoval {
     pub(super) stock: u64,
 }
 
-impl fmt::Display for AbsentRemoval {
+impl fmt::Display for AbsentRecordRemoval {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { name, units, .. } = self;
         write!(f, "not in the file: remove {units} available of {name}")
@@ -250,14 +256,14 @@ impl fmt::Display for AbsentRemoval {
 pub(super) async fn plan_removals(
     inventory: &Inventory,
     keys: &[StockKey],
-) -> Result<Vec<AbsentRemoval>, Error> {
+) -> Result<Vec<AbsentRecordRemoval>, Error> {
     let stored = inventory.stored_records(keys).await?;
     let records = keys.iter().filter_map(|key| stored.get(key).copied());
     let records: Vec<StockRecord> = records
         .filter(|record| record.levels.available() > 0)
         .collect();
     let records = inventory.with_skus(records, |record| record.key).await?;
-    let removals = records.into_iter().map(|record| AbsentRemoval {
+    let removals = records.into_iter().map(|record| AbsentRecordRemoval {
         key: record.item.key,
         name: RecordName::of(&record),
         units: record.item.levels.available(),

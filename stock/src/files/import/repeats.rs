@@ -7,15 +7,15 @@ use std::hash::{BuildHasher as _, Hash, RandomState};
 use super::batches::ResolvedRow;
 use crate::domain::operation::Quantity;
 use crate::domain::sku::Sku;
-use crate::files::error::Problem;
-use crate::files::read::columns::{Columns, Role};
+use crate::files::error::RowProblem;
+use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
 use crate::files::read::rows::Row;
 
 /// Records that a line gives some subject a value, for example a record its quantity. The subject
 /// and the value are stored as hashes.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Claim<T> {
+pub(super) struct LineClaim<T> {
     subject: u64,
     pub(super) line: u64,
     pub(super) value: u64,
@@ -24,14 +24,14 @@ pub(super) struct Claim<T> {
 
 /// Claims about one kind of subject.
 #[derive(Debug, Default)]
-pub(super) struct Claims<T = ()> {
+pub(super) struct LineClaims<T = ()> {
     hasher: RandomState,
-    claims: Vec<Claim<T>>,
+    claims: Vec<LineClaim<T>>,
 }
 
-impl<T> Claims<T> {
+impl<T> LineClaims<T> {
     pub(super) fn add(&mut self, line: u64, subject: impl Hash, value: impl Hash, detail: T) {
-        self.claims.push(Claim {
+        self.claims.push(LineClaim {
             subject: self.hasher.hash_one(&subject),
             line,
             // Hash the subject together with the value. Then two subjects whose hashes collide
@@ -51,7 +51,7 @@ impl<T> Claims<T> {
     }
 
     /// Sorts the claims, and returns those of each subject in the order of their lines.
-    pub(super) fn by_subject(&mut self) -> impl Iterator<Item = &[Claim<T>]> {
+    pub(super) fn by_subject(&mut self) -> impl Iterator<Item = &[LineClaim<T>]> {
         self.sort();
         self.claims.chunk_by(|a, b| a.subject == b.subject)
     }
@@ -79,7 +79,7 @@ pub(super) enum RowRelation {
     /// The row represents all rows for its record, and these are their summed units.
     Total(RowUnits),
     /// The row in the `other` line has another value in the column with this role.
-    Contradiction { other: u64, role: Role },
+    Contradiction { other: u64, role: ColumnRole },
 }
 
 /// The units of one or more rows.
@@ -93,7 +93,7 @@ impl RowUnits {
     /// Sums the rows of one record. In an export, every row repeats the stock of the whole record,
     /// so `expected` is not summed. In other files, a row without a count contributes its expected
     /// units instead.
-    fn total(parts: &[Claim<Self>], columns: &Columns) -> Self {
+    fn total(parts: &[LineClaim<Self>], columns: &Columns) -> Self {
         let parts = || parts.iter().map(|claim| claim.detail);
         let counted = parts().filter_map(|part| part.quantity);
         let counted = counted.reduce(u64::saturating_add);
@@ -113,11 +113,15 @@ impl RowUnits {
     }
 
     /// Replaces the units of a row.
-    pub(super) fn apply_to(self, row: &mut Row, columns: &Columns) -> Result<(), Problem> {
+    pub(super) fn overwrite_units_of(
+        self,
+        row: &mut Row,
+        columns: &Columns,
+    ) -> Result<(), RowProblem> {
         let checked = |units: Option<u64>| {
             units.map(Quantity::new).transpose().map_err(|error| {
                 let cause = format!("the sum of this record's rows is too large: {error}");
-                row.problem(columns, Role::Quantity, cause)
+                row.problem_in_column(columns, ColumnRole::Quantity, cause)
             })
         };
         let quantity = checked(self.quantity)?;
@@ -133,13 +137,13 @@ impl RowUnits {
 pub(super) struct RepeatFinder {
     /// One claim per row, with the hash of the row's cells as its detail. Empty if rows are
     /// summed.
-    records: Claims<u64>,
+    records: LineClaims<u64>,
     /// Empty unless the rows are added up.
-    parts: Claims<RowUnits>,
-    variants_of_new_skus: Claims,
-    new_skus_of_variants: Claims,
+    parts: LineClaims<RowUnits>,
+    variants_of_new_skus: LineClaims,
+    new_skus_of_variants: LineClaims,
     /// Empty unless the import regroups.
-    products_of_variants: Claims,
+    products_of_variants: LineClaims,
     /// The hashes of the SKUs that were new in an earlier row. Empty unless the rows are added up.
     new_skus: HashSet<u64>,
 }
@@ -148,7 +152,7 @@ impl RepeatFinder {
     /// Records the claims that a row makes.
     pub(super) fn add(&mut self, resolved: &ResolvedRow, cells_hash: u64, file: &StockFile) {
         let row = &resolved.row;
-        let new_sku = if file.options.sums_rows() {
+        let new_sku = if file.options.sums_repeated_rows() {
             self.sku_if_first_seen_new(resolved)
         } else {
             resolved.new_sku.as_ref()
@@ -164,7 +168,7 @@ impl RepeatFinder {
         }
         let record = (variant, row.name.warehouse_id);
         let names = (row.product_id, new_sku);
-        if file.options.sums_rows() {
+        if file.options.sums_repeated_rows() {
             let units = RowUnits {
                 quantity: row.quantity.map(Quantity::get),
                 expected: row.expected.map(Quantity::get),
@@ -177,7 +181,7 @@ impl RepeatFinder {
         let Some(sku) = new_sku else {
             return;
         };
-        if file.columns().position(Role::VariantId).is_some() {
+        if file.columns().position(ColumnRole::VariantId).is_some() {
             self.variants_of_new_skus
                 .add(row.line, sku, row.name.variant_id, ());
         }
@@ -211,7 +215,7 @@ impl RepeatFinder {
                 };
                 relations.insert(claim.line, relation);
             }
-            relations.extend(find_contradictions(claims, Role::Quantity));
+            relations.extend(find_contradictions(claims, ColumnRole::Quantity));
         }
         for parts in self.parts.by_subject().filter(|parts| parts.len() > 1) {
             relations.extend(parts.iter().map(|part| (part.line, RowRelation::Repeat)));
@@ -219,28 +223,28 @@ impl RepeatFinder {
                 parts[0].line,
                 RowRelation::Total(RowUnits::total(parts, columns)),
             );
-            relations.extend(find_contradictions(parts, Role::ProductId));
+            relations.extend(find_contradictions(parts, ColumnRole::ProductId));
         }
         for claims in self.products_of_variants.by_subject() {
-            relations.extend(find_contradictions(claims, Role::ProductId));
+            relations.extend(find_contradictions(claims, ColumnRole::ProductId));
         }
         for claims in self.variants_of_new_skus.by_subject() {
-            relations.extend(find_contradictions(claims, Role::VariantId));
+            relations.extend(find_contradictions(claims, ColumnRole::VariantId));
         }
         for claims in self.new_skus_of_variants.by_subject() {
-            relations.extend(find_contradictions(claims, Role::Sku));
+            relations.extend(find_contradictions(claims, ColumnRole::Sku));
         }
         relations
     }
 }
 
 /// Pairs each line with a line that contradicts it. Returns nothing if all the values agree.
-fn find_contradictions<T>(claims: &[Claim<T>], role: Role) -> Vec<(u64, RowRelation)> {
+fn find_contradictions<T>(claims: &[LineClaim<T>], role: ColumnRole) -> Vec<(u64, RowRelation)> {
     let first = &claims[0];
     let Some(second) = claims.iter().find(|claim| claim.value != first.value) else {
         return Vec::new();
     };
-    let relation = |claim: &Claim<T>| {
+    let relation = |claim: &LineClaim<T>| {
         let other = if claim.value == first.value {
             second.line
         } else {
@@ -255,26 +259,26 @@ fn find_contradictions<T>(claims: &[Claim<T>], role: Role) -> Vec<(u64, RowRelat
 pub(super) fn contradiction_problem(
     row: &Row,
     other: u64,
-    role: Role,
+    role: ColumnRole,
     file: &StockFile,
-) -> Problem {
+) -> RowProblem {
     let columns = file.columns();
     let what = match role {
-        Role::VariantId => "gives this SKU another variant",
-        Role::Sku => "gives this variant another SKU",
-        Role::ProductId => "gives this variant another product or SKU",
+        ColumnRole::VariantId => "gives this SKU another variant",
+        ColumnRole::Sku => "gives this variant another SKU",
+        ColumnRole::ProductId => "gives this variant another product or SKU",
         _ => &format!(
             "has the same record with different values. {}",
-            file.advice_for_repeats()
+            file.advice_for_repeated_skus()
         ),
     };
-    let ids = if role == Role::Sku {
-        Role::VariantId
+    let ids = if role == ColumnRole::Sku {
+        ColumnRole::VariantId
     } else {
         role
     };
     let cause = columns.with_supplier_id_advice(ids, format_args!("line {other} {what}"));
-    row.problem(columns, role, cause)
+    row.problem_in_column(columns, role, cause)
 }
 
 #[cfg(test)]
@@ -284,11 +288,12 @@ mod tests {
     use crate::domain::operation::Id;
     use crate::files::read::options::Options;
     use crate::files::read::reader::RowReader;
-    use crate::files::read::source::Source;
+    use crate::files::read::source::RereadableFile;
 
     #[test]
     fn an_import_sums_the_rows_of_a_sku_that_another_import_creates_meanwhile() {
-        let source = Source::copy_of("sku,qty\nMUG,5\nMUG,7\n".as_bytes(), None).unwrap();
+        let source =
+            RereadableFile::copy_to_temp_file("sku,qty\nMUG,5\nMUG,7\n".as_bytes(), None).unwrap();
         let mut options = Options::default();
         options.add = Reference::new("7").ok();
         let file = StockFile::new(source, &options).unwrap();

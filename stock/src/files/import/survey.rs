@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::batches::BatchReader;
-use super::delivery::IncompleteRecords;
+use super::delivery::RecordsWithInvalidRows;
 use super::lookalikes::{Lookalikes, NewSkus};
 use super::repeats::{RepeatFinder, RowRelation};
 use crate::domain::operation::{Id, StockKey};
@@ -14,12 +14,12 @@ use crate::store::{MAX_PAGE, PageSize};
 
 /// The findings of the first pass, which can only be known after reading the whole file.
 #[derive(Debug)]
-pub(crate) struct Survey {
+pub(crate) struct FirstPassFindings {
     pub(super) from_line: u64,
     pub(super) relations: HashMap<u64, RowRelation>,
     pub(super) lookalikes: HashMap<u64, String>,
-    pub(super) incomplete: IncompleteRecords,
-    pub(crate) stock: StoredStock,
+    pub(super) incomplete: RecordsWithInvalidRows,
+    pub(crate) stock: StockBeforeImport,
     /// Whether a row in `from_line` or later is invalid.
     pub(crate) has_invalid_rows: bool,
     /// The warehouses of the file that have a number.
@@ -32,7 +32,7 @@ pub(crate) struct Survey {
 
 /// What the inventory contains before the import.
 #[derive(Debug, Default)]
-pub(crate) struct StoredStock {
+pub(crate) struct StockBeforeImport {
     /// The warehouses that have records.
     pub(crate) warehouses: BTreeSet<Id>,
     /// The records in the file's warehouses that have available units but are not listed in the
@@ -42,7 +42,7 @@ pub(crate) struct StoredStock {
     pub(crate) first_absent: Option<String>,
 }
 
-impl Survey {
+impl FirstPassFindings {
     /// Reads the whole file, and calls `progress` after each batch.
     ///
     /// Rows before `from_line` count too: a row that repeats one of them must not be applied again.
@@ -55,13 +55,13 @@ impl Survey {
         let mut batches = BatchReader::new(inventory, file)?;
         let mut repeats = RepeatFinder::default();
         let mut new_skus = NewSkus::default();
-        let mut incomplete = IncompleteRecords::default();
+        let mut incomplete = RecordsWithInvalidRows::default();
         let mut named = Vec::new();
         let mut has_invalid_rows = false;
         while let Some(batch) = batches.next(0).await? {
             for entry in &batch.entries {
                 has_invalid_rows |= entry.content.is_err() && entry.line >= from_line;
-                let Some(resolved) = entry.row() else {
+                let Some(resolved) = entry.valid_row() else {
                     continue;
                 };
                 repeats.add(resolved, entry.cells_hash, file);
@@ -80,7 +80,7 @@ impl Survey {
         let is_invalid =
             |relation: &RowRelation| matches!(relation, RowRelation::Contradiction { .. });
         let seen = batches.rows.seen;
-        let mut lookalikes = new_skus.compare();
+        let mut lookalikes = new_skus.into_lookalikes();
         // A delivery does not list the stock of a warehouse, so no record is absent from it.
         let listed = match file.options.add {
             Some(_) => &BTreeSet::new(),
@@ -91,7 +91,7 @@ impl Survey {
             has_invalid_rows: has_invalid_rows || relations.values().any(is_invalid),
             relations,
             incomplete,
-            stock: StoredStock::read(inventory, named, listed, &mut lookalikes).await?,
+            stock: StockBeforeImport::read(inventory, named, listed, &mut lookalikes).await?,
             lookalikes: lookalikes.similar_skus,
             warehouses: seen.warehouses,
             unnumbered: seen.unnumbered,
@@ -100,7 +100,7 @@ impl Survey {
     }
 }
 
-impl StoredStock {
+impl StockBeforeImport {
     /// Reads all records, and compares their SKUs with the new ones.
     async fn read(
         inventory: &Inventory,
@@ -117,7 +117,7 @@ impl StoredStock {
             let page = inventory.list(&all, cursor, size).await?;
             for record in &page.items {
                 if let Some(sku) = &record.sku {
-                    lookalikes.compare_with(sku);
+                    lookalikes.compare_with_stored_sku(sku);
                 }
                 let key = record.item.key;
                 stock.warehouses.insert(key.warehouse_id);

@@ -3,12 +3,12 @@
 use std::collections::HashMap;
 
 use super::batches::ResolvedRow;
-use super::plan::{Plan, RowOutcome, ordered_units};
-use super::survey::Survey;
+use super::plan::{RowOutcome, RowPlan, units_in_open_orders};
+use super::survey::FirstPassFindings;
 use crate::domain::operation::Operation;
 use crate::domain::record::StockRecord;
-use crate::files::error::{Problem, Topic};
-use crate::files::read::columns::{Columns, Role};
+use crate::files::error::{RowProblem, WarningTopic};
+use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
 use crate::files::read::number::MAX_SPREADSHEET_DIGITS;
 use crate::files::read::rows::{ColumnUnits, RowEntry};
@@ -18,32 +18,37 @@ use crate::inventory::{Error, Inventory};
 pub(super) async fn for_changes(
     inventory: &Inventory,
     columns: &Columns,
-    survey: &Survey,
+    survey: &FirstPassFindings,
     outcomes: &[RowOutcome],
-) -> Result<Vec<Problem>, Error> {
+) -> Result<Vec<RowProblem>, Error> {
     let plans: Vec<_> = outcomes.iter().filter_map(RowOutcome::plan).collect();
     let raised = plans
         .iter()
-        .filter_map(|plan| raised_without_expected(plan));
+        .filter_map(|plan| record_raised_without_expected(plan));
     let raised: Vec<_> = raised.map(|record| record.id).collect();
     let store = inventory.instance().store();
     let last_actions = store.last_counts_or_shipments(&raised).await?;
     let mut warnings = Vec::new();
     for plan in plans {
-        warnings.extend(suspicious_name(plan, columns, survey));
-        warnings.extend(shortage(plan, columns));
-        if plan.creates() || plan.resets().is_some() {
-            warnings.extend(units_not_for_sale(plan, columns));
-            warnings.extend(orders_subtracted_twice(plan, columns));
-            warnings.extend(shipped_units(plan, columns, &last_actions));
+        warnings.extend(lookalike_name_warning(plan, columns, survey));
+        warnings.extend(shortage_warning(plan, columns));
+        if plan.creates_record() || plan.record_to_reset().is_some() {
+            warnings.extend(units_not_for_sale_warning(plan, columns));
+            warnings.extend(orders_subtracted_twice_warning(plan, columns));
+            warnings.extend(restores_shipped_units_warning(plan, columns, &last_actions));
         }
     }
     Ok(warnings)
 }
 
 /// Warns if a new record's product differs from that of its variant's other records.
-pub(super) fn second_product(entry: &RowEntry<ResolvedRow>, file: &StockFile) -> Option<Problem> {
-    let resolved = entry.row().filter(|resolved| resolved.record.is_none())?;
+pub(super) fn second_product_warning(
+    entry: &RowEntry<ResolvedRow>,
+    file: &StockFile,
+) -> Option<RowProblem> {
+    let resolved = entry
+        .valid_row()
+        .filter(|resolved| resolved.record.is_none())?;
     let other = resolved.other_product.filter(|_| !file.options.regroup)?;
     let cause = format!(
         "the variant has product {other} in another warehouse, and per-customer limits count each \
@@ -52,29 +57,37 @@ pub(super) fn second_product(entry: &RowEntry<ResolvedRow>, file: &StockFile) ->
     let cause = match file.options.add {
         Some(_) => file
             .columns()
-            .with_supplier_id_advice(Role::ProductId, cause),
+            .with_supplier_id_advice(ColumnRole::ProductId, cause),
         None => format!("{cause}; --regroup gives all its records this product"),
     };
-    let warning = resolved.row.problem(file.columns(), Role::ProductId, cause);
-    Some(warning.with_topic(Topic::SecondProduct))
+    let warning = resolved
+        .row
+        .problem_in_column(file.columns(), ColumnRole::ProductId, cause);
+    Some(warning.with_topic(WarningTopic::SecondProduct))
 }
 
 /// Warns if open orders hold more units than the file says exist.
-pub(super) fn shortage(plan: &Plan, columns: &Columns) -> Option<Problem> {
+pub(super) fn shortage_warning(plan: &RowPlan, columns: &Columns) -> Option<RowProblem> {
     plan.has_shortage.then(|| {
         let cause = format!(
             "orders hold more of {} than this quantity, and keep their units. If an order expires \
              or is cancelled, its units go back on sale, so set the stock again then",
             plan.row.name
         );
-        let warning = plan.row.problem(columns, Role::Quantity, cause);
-        warning.with_topic(Topic::Shortage)
+        let warning = plan
+            .row
+            .problem_in_column(columns, ColumnRole::Quantity, cause);
+        warning.with_topic(WarningTopic::Shortage)
     })
 }
 
 /// Warns if a new SKU or id may be a mangled version of an existing one. The existing record would
 /// then keep its old stock.
-fn suspicious_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Problem> {
+fn lookalike_name_warning(
+    plan: &RowPlan,
+    columns: &Columns,
+    survey: &FirstPassFindings,
+) -> Option<RowProblem> {
     let row = &plan.row;
     if let Some(other) = survey.lookalikes.get(&row.line) {
         let mut cause = format!(
@@ -86,18 +99,18 @@ fn suspicious_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Pr
                 operation, and book only the corrected row, under a new id";
         }
         return Some(
-            row.problem(columns, Role::Sku, cause)
-                .with_topic(Topic::Lookalike),
+            row.problem_in_column(columns, ColumnRole::Sku, cause)
+                .with_topic(WarningTopic::Lookalike),
         );
     }
-    if !plan.creates() {
+    if !plan.creates_record() {
         return None;
     }
     let digits = row.name.variant_id.unwrap_or_default().to_string();
     let lost = digits.get(MAX_SPREADSHEET_DIGITS..).unwrap_or_default();
     if lost.len() > 1 && lost.bytes().all(|digit| digit == b'0') {
         let cause = "this new id ends with zeros, as if a spreadsheet had rounded it";
-        return Some(row.problem(columns, Role::VariantId, cause));
+        return Some(row.problem_in_column(columns, ColumnRole::VariantId, cause));
     }
     if !columns.is_stock_count() || plan.adds.is_some() || survey.stock.warehouses.is_empty() {
         return None;
@@ -106,13 +119,13 @@ fn suspicious_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Pr
         "the count creates {}; check that a spreadsheet has not changed its SKU or id",
         row.name
     );
-    let warning = row.problem(columns, row.name.role(), cause);
-    Some(warning.with_topic(Topic::CreatedByCount))
+    let warning = row.problem_in_column(columns, row.name.identifying_role(), cause);
+    Some(warning.with_topic(WarningTopic::CreatedByCount))
 }
 
 /// Warns if the quantity includes units that the other system holds back from sale.
-fn units_not_for_sale(plan: &Plan, columns: &Columns) -> Option<Problem> {
-    let held = plan.record.map_or(0, ordered_units);
+fn units_not_for_sale_warning(plan: &RowPlan, columns: &Columns) -> Option<RowProblem> {
+    let held = plan.record.map_or(0, units_in_open_orders);
     let is_foreign = |committed: &ColumnUnits| committed.units > held && !columns.is_export();
     let share = plan.row.unavailable;
     let ColumnUnits { position, units } = share.or(plan.row.committed.filter(is_foreign))?;
@@ -120,29 +133,31 @@ fn units_not_for_sale(plan: &Plan, columns: &Columns) -> Option<Problem> {
     if let Some(advice) = columns.advice_for_available_units() {
         cause = format!("{cause}; {advice}");
     }
-    Some(columns.problem(plan.row.line, Some(position), units, cause))
+    Some(columns.cell_problem(plan.row.line, Some(position), units, cause))
 }
 
-fn orders_subtracted_twice(plan: &Plan, columns: &Columns) -> Option<Problem> {
-    let ordered = plan.record.map_or(0, ordered_units);
-    (ordered > 0 && columns.reads_available_units()).then(|| {
+fn orders_subtracted_twice_warning(plan: &RowPlan, columns: &Columns) -> Option<RowProblem> {
+    let ordered = plan.record.map_or(0, units_in_open_orders);
+    (ordered > 0 && columns.quantity_is_available_units()).then(|| {
         let cause = format!(
             "the column has only available units, but becomes the whole stock of {}, of which \
              orders hold {ordered}",
             plan.row.name
         );
-        let warning = plan.row.problem(columns, Role::Quantity, cause);
-        warning.with_topic(Topic::OrdersSubtractedTwice)
+        let warning = plan
+            .row
+            .problem_in_column(columns, ColumnRole::Quantity, cause);
+        warning.with_topic(WarningTopic::OrdersSubtractedTwice)
     })
 }
 
 /// Warns if the file may be out of date, and would bring back units that have since been shipped.
-fn shipped_units(
-    plan: &Plan,
+fn restores_shipped_units_warning(
+    plan: &RowPlan,
     columns: &Columns,
     last_actions: &HashMap<u64, Operation>,
-) -> Option<Problem> {
-    let record = raised_without_expected(plan)?;
+) -> Option<RowProblem> {
+    let record = record_raised_without_expected(plan)?;
     let shipments = match last_actions.get(&record.id) {
         Some(Operation::Reset) => return None,
         Some(_) => "units were shipped",
@@ -156,13 +171,15 @@ fn shipped_units(
         plan.row.name,
         record.levels.stock()
     );
-    let warning = plan.row.problem(columns, Role::Quantity, cause);
-    Some(warning.with_topic(Topic::ShippedUnits))
+    let warning = plan
+        .row
+        .problem_in_column(columns, ColumnRole::Quantity, cause);
+    Some(warning.with_topic(WarningTopic::ShippedUnits))
 }
 
 /// Returns the record if the row raises its stock without an `expected` value to check against.
-fn raised_without_expected(plan: &Plan) -> Option<StockRecord> {
+fn record_raised_without_expected(plan: &RowPlan) -> Option<StockRecord> {
     let is_raised = |record: &StockRecord| record.levels.stock() < plan.stock.get();
-    let record = plan.resets().filter(is_raised);
+    let record = plan.record_to_reset().filter(is_raised);
     record.filter(|_| plan.row.expected.is_none())
 }

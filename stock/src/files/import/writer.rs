@@ -7,8 +7,8 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use super::delivery::{quantity_conflict, request_id};
-use super::plan::{Plan, RowOutcome, below_committed_problem, plan_removals};
+use super::delivery::{booked_quantity_conflict, request_id};
+use super::plan::{RowOutcome, RowPlan, below_open_orders_problem, plan_removals};
 use super::warnings;
 use crate::domain::code::Code;
 use crate::domain::hold::Refusal;
@@ -17,8 +17,8 @@ use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::request::{Change, MAX_CHANGES, Request};
 use crate::domain::unit_of_work::Rejection;
-use crate::files::error::Problem;
-use crate::files::read::columns::{Columns, Role};
+use crate::files::error::RowProblem;
+use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
 use crate::files::read::options::BelowCommitted;
 use crate::inventory::{Error, ErrorKind, Inventory, NewRecord};
@@ -28,7 +28,7 @@ use crate::repository::RepositoryError;
 const LOG_REASON: &str = "import";
 
 /// How many times to send a request if the database is busy or its response is lost.
-const MAX_ATTEMPTS: u32 = 5;
+const MAX_REQUEST_ATTEMPTS: u32 = 5;
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
@@ -43,25 +43,25 @@ type CountedQuantities = HashMap<StockKey, Quantity>;
 /// [`RowOutcome::Removed`].
 ///
 /// Returns any warnings that only came up while writing.
-pub(super) async fn write(
+pub(super) async fn apply_outcomes(
     inventory: &Inventory,
     file: &StockFile,
     outcomes: &mut [RowOutcome],
-) -> anyhow::Result<Vec<Problem>> {
+) -> anyhow::Result<Vec<RowProblem>> {
     let columns = file.columns();
     let reason = Reason::new(LOG_REASON)?;
     for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
-        regroup_all(inventory, columns, outcomes).await?;
+        regroup_variants(inventory, columns, outcomes).await?;
     }
-    create_all(inventory, columns, outcomes).await?;
+    create_records_and_assign_skus(inventory, columns, outcomes).await?;
     let mut shortages = Vec::new();
     for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
         if let Some(delivery) = &file.options.add {
-            add_all(inventory, columns, outcomes, delivery, &reason).await?;
+            book_delivered_units(inventory, columns, outcomes, delivery, &reason).await?;
         }
-        shortages.extend(reset_all(inventory, file, outcomes, &reason).await?);
-        resolve_shortages(inventory, columns, outcomes, &reason).await?;
-        remove_all(
+        shortages.extend(reset_records(inventory, file, outcomes, &reason).await?);
+        remove_available_from_short_records(inventory, columns, outcomes, &reason).await?;
+        remove_available_with_retries(
             inventory,
             &absent_keys(outcomes),
             &CountedQuantities::new(),
@@ -72,19 +72,23 @@ pub(super) async fn write(
     Ok(shortages)
 }
 
-async fn regroup_all(
+async fn regroup_variants(
     inventory: &Inventory,
     columns: &Columns,
     outcomes: &mut [RowOutcome],
 ) -> Result<(), Error> {
-    while let Some((positions, moves)) = select_lines(outcomes, |plan| plan.regroups) {
+    while let Some((positions, moves)) =
+        request_lines_with_positions(outcomes, |plan| plan.regroups)
+    {
         let products: HashMap<_, _> = moves
             .iter()
             .map(|regrouping| (regrouping.variant_id, regrouping.to))
             .collect();
-        let error = match with_retries(inventory, || inventory.regroup(&products)).await {
+        let error = match with_retries(inventory, || inventory.move_variants_to_products(&products))
+            .await
+        {
             Ok(()) => break,
-            Err(error) if is_temporary(inventory, &error) => return Err(error),
+            Err(error) if may_succeed_on_retry(inventory, &error) => return Err(error),
             Err(error) => error,
         };
         let rejected = error.key().map(|key| key.variant_id);
@@ -97,30 +101,31 @@ async fn regroup_all(
     Ok(())
 }
 
-async fn create_all(
+async fn create_records_and_assign_skus(
     inventory: &Inventory,
     columns: &Columns,
     outcomes: &mut [RowOutcome],
 ) -> Result<(), Error> {
-    let named = select_lines(outcomes, |plan| {
+    let named = request_lines_with_positions(outcomes, |plan| {
         Some(plan.record.filter(|_| plan.assigns_sku)?.id)
     });
     let (_, named) = named.unwrap_or_default();
     let first_stocks = with_retries(inventory, || inventory.initial_stocks(&named)).await?;
     while let Some((positions, records)) =
-        select_lines(outcomes, |plan| new_record(plan, &first_stocks))
+        request_lines_with_positions(outcomes, |plan| creation_request_line(plan, &first_stocks))
     {
-        let error = match with_retries(inventory, || inventory.create_many(&records)).await {
-            Ok(created) => {
-                for (position, created) in positions.into_iter().zip(created) {
-                    if let RowOutcome::Changed(plan) = &mut outcomes[position] {
-                        plan.key = Some(created.record.key);
+        let error =
+            match with_retries(inventory, || inventory.create_all_without_limit(&records)).await {
+                Ok(created) => {
+                    for (position, created) in positions.into_iter().zip(created) {
+                        if let RowOutcome::Changed(plan) = &mut outcomes[position] {
+                            plan.key = Some(created.record.key);
+                        }
                     }
+                    break;
                 }
-                break;
-            }
-            Err(error) => error,
-        };
+                Err(error) => error,
+            };
         let index = error.line().filter(|_| error.code() == Code::AlreadyExists);
         let position = index.and_then(|line| positions.get(line - 1));
         let position = *position.ok_or_else(|| error.clone())?;
@@ -132,26 +137,26 @@ async fn create_all(
 /// Adds the units of each plan to its record, which must exist. Each record has its own request,
 /// and many requests share a transaction. A concurrent import of the same delivery may book a
 /// record first.
-async fn add_all(
+async fn book_delivered_units(
     inventory: &Inventory,
     columns: &Columns,
     outcomes: &mut [RowOutcome],
     delivery: &Reference,
     reason: &Reason,
 ) -> Result<(), Error> {
-    let request = |plan: &Plan| {
+    let request = |plan: &RowPlan| {
         let units = plan.adds.filter(|units| units.get() > 0)?;
         let key = plan.key?;
         let change = Change::new(key, Operation::Add, units);
         let change = change.reason(reason.clone()).reference(delivery.clone());
         Some(Request::with_id(request_id(delivery, key), vec![change]))
     };
-    let (positions, requests) = select_lines(outcomes, request).unwrap_or_default();
+    let (positions, requests) = request_lines_with_positions(outcomes, request).unwrap_or_default();
     let mut pending = Vec::from_iter(positions.into_iter().zip(requests));
     let mut failures = 0;
     while !pending.is_empty() {
         let requests = pending.iter().map(|(_, request)| request.clone());
-        let results = inventory.apply_each(requests).await;
+        let results = inventory.apply_independently(requests).await;
         let sent = std::mem::take(&mut pending);
         let (count, mut last_error) = (sent.len(), None);
         for ((position, request), result) in sent.into_iter().zip(results) {
@@ -159,14 +164,15 @@ async fn add_all(
             match result {
                 Ok(answer) if answer.replayed => *outcome = RowOutcome::Booked,
                 Ok(_) => {}
-                Err(error) if is_temporary(inventory, &error) => {
+                Err(error) if may_succeed_on_retry(inventory, &error) => {
                     pending.push((position, request));
                     last_error = Some(error);
                 }
                 Err(error) if error.code() == Code::RequestConflict => {
-                    if let Some(Plan { row, .. }) = outcome.plan() {
-                        *outcome =
-                            RowOutcome::Refused(quantity_conflict(row, None, delivery, columns));
+                    if let Some(RowPlan { row, .. }) = outcome.plan() {
+                        *outcome = RowOutcome::Refused(booked_quantity_conflict(
+                            row, None, delivery, columns,
+                        ));
                     }
                 }
                 Err(error) if error.key().is_some() => refuse_row(outcome, columns, &error),
@@ -177,7 +183,7 @@ async fn add_all(
         // every attempt.
         failures += u32::from(pending.len() == count);
         match last_error {
-            Some(error) if failures == MAX_ATTEMPTS => return Err(error),
+            Some(error) if failures == MAX_REQUEST_ATTEMPTS => return Err(error),
             Some(_) => tokio::time::sleep(RETRY_DELAY).await,
             None => {}
         }
@@ -187,20 +193,21 @@ async fn add_all(
 
 /// Resets the records. Returns a warning for each record whose orders have grown beyond the row's
 /// quantity since it was planned.
-async fn reset_all(
+async fn reset_records(
     inventory: &Inventory,
     file: &StockFile,
     outcomes: &mut [RowOutcome],
     reason: &Reason,
-) -> Result<Vec<Problem>, Error> {
+) -> Result<Vec<RowProblem>, Error> {
     let may_be_short = file.options.below_committed == BelowCommitted::Zero;
     let mut shortages = Vec::new();
-    while let Some((positions, changes)) = select_lines(outcomes, |plan| reset_change(plan, reason))
+    while let Some((positions, changes)) =
+        request_lines_with_positions(outcomes, |plan| reset_change(plan, reason))
     {
         let request = Request::batch(changes);
         let error = match with_retries(inventory, || inventory.apply(request.clone())).await {
             Ok(_) => break,
-            Err(error) if is_temporary(inventory, &error) => return Err(error),
+            Err(error) if may_succeed_on_retry(inventory, &error) => return Err(error),
             Err(error) => error,
         };
         let is_rejected = |change: &Change| Some(change.key) == error.key();
@@ -209,7 +216,7 @@ async fn reset_all(
         match &mut outcomes[positions[index]] {
             RowOutcome::Changed(plan) if may_be_short && error.code() == Code::BelowCommitted => {
                 plan.has_shortage = true;
-                shortages.extend(warnings::shortage(plan, file.columns()));
+                shortages.extend(warnings::shortage_warning(plan, file.columns()));
             }
             outcome => refuse_row(outcome, file.columns(), &error),
         }
@@ -217,20 +224,20 @@ async fn reset_all(
     Ok(shortages)
 }
 
-async fn resolve_shortages(
+async fn remove_available_from_short_records(
     inventory: &Inventory,
     columns: &Columns,
     outcomes: &mut [RowOutcome],
     reason: &Reason,
 ) -> Result<(), Error> {
-    let short_key = |plan: &Plan| Some(plan.record.filter(|_| plan.has_shortage)?.key);
-    while let Some((positions, keys)) = select_lines(outcomes, short_key) {
+    let short_key = |plan: &RowPlan| Some(plan.record.filter(|_| plan.has_shortage)?.key);
+    while let Some((positions, keys)) = request_lines_with_positions(outcomes, short_key) {
         let plans = outcomes.iter().filter_map(RowOutcome::plan);
         let counts = plans.filter_map(|plan| Some((short_key(plan)?, plan.row.quantity?)));
         let counts = CountedQuantities::from_iter(counts);
-        let error = match remove_all(inventory, &keys, &counts, reason).await {
+        let error = match remove_available_with_retries(inventory, &keys, &counts, reason).await {
             Ok(()) => break,
-            Err(error) if is_temporary(inventory, &error) => return Err(error),
+            Err(error) if may_succeed_on_retry(inventory, &error) => return Err(error),
             Err(error) => error,
         };
         let index = keys.iter().position(|key| Some(*key) == error.key());
@@ -248,19 +255,19 @@ fn absent_keys(outcomes: &[RowOutcome]) -> Vec<StockKey> {
     outcomes.iter().filter_map(key_of).collect()
 }
 
-async fn remove_all(
+async fn remove_available_with_retries(
     inventory: &Inventory,
     keys: &[StockKey],
     counts: &CountedQuantities,
     reason: &Reason,
 ) -> Result<(), Error> {
     for _ in 1..MAX_REMOVAL_ATTEMPTS {
-        match remove_available(inventory, keys, counts, reason).await {
+        match remove_available_above_count(inventory, keys, counts, reason).await {
             Err(error) if error.code() == Code::InsufficientStock => {}
             result => return result,
         }
     }
-    remove_available(inventory, keys, counts, reason).await
+    remove_available_above_count(inventory, keys, counts, reason).await
 }
 
 /// Removes the units that are available at this moment, but never takes a record below its counted
@@ -268,7 +275,7 @@ async fn remove_all(
 ///
 /// For example, a record has 10 units, the file counts 2, and a cart holds 3. If that cart has just
 /// expired, this removes 8 units rather than all 10.
-async fn remove_available(
+async fn remove_available_above_count(
     inventory: &Inventory,
     keys: &[StockKey],
     counts: &CountedQuantities,
@@ -293,9 +300,9 @@ async fn remove_available(
 
 /// Builds the lines of a request from the plans, along with each line's position in `outcomes`.
 /// Returns `None` if there are no lines.
-fn select_lines<T>(
+fn request_lines_with_positions<T>(
     outcomes: &[RowOutcome],
-    line_of: impl Fn(&Plan) -> Option<T>,
+    line_of: impl Fn(&RowPlan) -> Option<T>,
 ) -> Option<(Vec<usize>, Vec<T>)> {
     let selected =
         |(position, outcome): (usize, &RowOutcome)| Some((position, line_of(outcome.plan()?)?));
@@ -307,13 +314,13 @@ fn select_lines<T>(
 /// repeating its creation only assigns the SKU. The repeat uses the record's initial stock, because
 /// a sale can change the current one. If the log no longer has the initial stock, any value is
 /// accepted.
-fn new_record(plan: &Plan, first_stocks: &HashMap<u64, u64>) -> Option<NewRecord> {
+fn creation_request_line(plan: &RowPlan, first_stocks: &HashMap<u64, u64>) -> Option<NewRecord> {
     let first = plan
         .record
         .and_then(|record| first_stocks.get(&record.id).copied());
     // A delivery creates its records empty, because only an addition has a request id.
     let stock = plan.adds.map_or(plan.stock.get(), |_| 0);
-    (plan.creates() || plan.assigns_sku).then(|| NewRecord {
+    (plan.creates_record() || plan.assigns_sku).then(|| NewRecord {
         sku: plan.row.name.sku.as_ref().map(ToString::to_string),
         variant_id: plan.row.name.variant_id.map(Id::get),
         warehouse_id: plan.row.name.warehouse_id.get(),
@@ -322,15 +329,15 @@ fn new_record(plan: &Plan, first_stocks: &HashMap<u64, u64>) -> Option<NewRecord
     })
 }
 
-fn reset_change(plan: &Plan, reason: &Reason) -> Option<Change> {
-    let record = plan.resets().filter(|_| !plan.has_shortage)?;
+fn reset_change(plan: &RowPlan, reason: &Reason) -> Option<Change> {
+    let record = plan.record_to_reset().filter(|_| !plan.has_shortage)?;
     let mut change = Change::new(record.key, Operation::Reset, plan.stock);
     change.expected_stock = plan.row.expected.map(Quantity::get);
     Some(change.reason(reason.clone()))
 }
 
 fn refuse_row(outcome: &mut RowOutcome, columns: &Columns, error: &Error) {
-    let Some(Plan { row, .. }) = outcome.plan() else {
+    let Some(RowPlan { row, .. }) = outcome.plan() else {
         return;
     };
     *outcome = RowOutcome::Refused(match error.kind() {
@@ -340,8 +347,12 @@ fn refuse_row(outcome: &mut RowOutcome, columns: &Columns, error: &Error) {
                     locked, reserved, ..
                 }),
             ..
-        })) => below_committed_problem(row, columns, *locked, *reserved),
-        kind => row.problem(columns, Role::Quantity, format!("{}: {kind}", row.name)),
+        })) => below_open_orders_problem(row, columns, *locked, *reserved),
+        kind => row.problem_in_column(
+            columns,
+            ColumnRole::Quantity,
+            format!("{}: {kind}", row.name),
+        ),
     });
 }
 
@@ -351,9 +362,9 @@ async fn with_retries<T, F>(inventory: &Inventory, call: impl Fn() -> F) -> Resu
 where
     F: Future<Output = Result<T, Error>>,
 {
-    for _ in 1..MAX_ATTEMPTS {
+    for _ in 1..MAX_REQUEST_ATTEMPTS {
         match call().await {
-            Err(error) if is_temporary(inventory, &error) => {
+            Err(error) if may_succeed_on_retry(inventory, &error) => {
                 tokio::time::sleep(RETRY_DELAY).await;
             }
             result => return result,
@@ -364,7 +375,7 @@ where
 
 /// Whether a retry might succeed. It cannot if the record is resident and the import was started
 /// without the instances' settings, because the record then stays unreachable.
-fn is_temporary(inventory: &Inventory, error: &Error) -> bool {
+fn may_succeed_on_retry(inventory: &Inventory, error: &Error) -> bool {
     let is_unreachable = error.key().is_some() && inventory.instance().resident().is_none();
     error.code().status() == 503 && !is_unreachable
 }

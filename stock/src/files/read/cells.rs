@@ -5,11 +5,11 @@
 use std::fmt::Display;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
-use super::columns::{Columns, Role};
+use super::columns::{ColumnRole, Columns};
 use super::file::StockFile;
 use super::number::{
-    NO_QUANTITY_WORDS, NumberError, SOLD_OUT_WORDS, has_plus, is_one_of, may_be_rounded,
-    means_some_units, parse_whole_number,
+    NO_QUANTITY_WORDS, NumberError, SOLD_OUT_WORDS, has_plus_sign, is_nonzero_or_yes, is_one_of,
+    may_be_rounded, parse_whole_number,
 };
 use super::options::Negative;
 use super::rows::{ColumnUnits, RecordName, Row, RowEntry};
@@ -18,7 +18,7 @@ use super::sums::{self, RunningTotal};
 use super::table::{QuoteIssue, TextRow};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
-use crate::files::error::Problem;
+use crate::files::error::RowProblem;
 use crate::files::quoting::quoted;
 
 const MISSING_SKU_ERROR: &str = "the row has a quantity, but no SKU or variant_id";
@@ -33,7 +33,7 @@ const PLUS_SIGN_WARNING: &str = "the import sets the stock to this number rather
 
 const MISSING_QUANTITY_ERROR: &str = "no quantity; enter how many units have arrived, or 0";
 
-const SHORTFALL_WARNING: &str = "this column is not read. If the row's quantity includes these \
+const UNREAD_SHORTFALL_COLUMN_WARNING: &str = "this column is not read. If the row's quantity includes these \
     units, they will go on sale, so subtract them, or name another column with --column \
     quantity=HEADER";
 
@@ -84,8 +84,10 @@ impl<'a> RowCells<'a> {
         self.cells == self.columns.headers()
     }
 
-    pub(super) fn entry(&self) -> RowEntry<Row> {
-        let mut content = self.check_shape().and_then(|()| self.parse_row());
+    pub(super) fn parse_entry(&self) -> RowEntry<Row> {
+        let mut content = self
+            .check_cells_match_columns()
+            .and_then(|()| self.parse_row());
         if content.is_err() && self.is_totals_row() {
             content = Err(self.row_problem(sums::TOTALS_ROW_ERROR));
         }
@@ -94,7 +96,9 @@ impl<'a> RowCells<'a> {
             warnings.extend(self.value_warnings(row));
             Some(row.name.clone())
         } else {
-            self.check_shape().and_then(|()| self.name()).ok()
+            self.check_cells_match_columns()
+                .and_then(|()| self.parse_record_name())
+                .ok()
         };
         let is_unattributed = content.is_err() && name.is_none() && self.is_delivery();
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
@@ -103,7 +107,7 @@ impl<'a> RowCells<'a> {
             content,
             name,
             guesses: if is_unattributed {
-                self.guessed_names()
+                self.guess_record_names()
             } else {
                 Vec::new()
             },
@@ -114,23 +118,25 @@ impl<'a> RowCells<'a> {
 
     /// The quantity, even if other cells are invalid.
     pub(super) fn readable_quantity(&self) -> Option<Quantity> {
-        self.units(self.position(Role::Quantity)).ok()?
+        self.parse_quantity_at(self.position(ColumnRole::Quantity))
+            .ok()?
     }
 
     /// Returns the warehouse name if it is neither a number nor mapped with `--warehouse`.
     pub(super) fn unnumbered_warehouse(&self) -> Option<&str> {
-        let text = self.text(self.position(Role::Warehouse));
-        let is_unnumbered = self.check_shape().is_ok() && self.is_unnumbered(text);
+        let text = self.text(self.position(ColumnRole::Warehouse));
+        let is_unnumbered = self.check_cells_match_columns().is_ok() && self.is_unnumbered(text);
         is_unnumbered.then_some(text)
     }
 
     /// Whether a row without a readable name may be meant for a record.
     pub(super) fn may_name_a_record(&self) -> bool {
-        (self.check_shape().is_err() || self.has_name()) && !self.is_totals_row()
+        (self.check_cells_match_columns().is_err() || self.has_sku_or_variant_id())
+            && !self.is_totals_row()
     }
 
     /// Rejects a row whose cells may be in the wrong columns.
-    fn check_shape(&self) -> Result<(), Problem> {
+    fn check_cells_match_columns(&self) -> Result<(), RowProblem> {
         match self.quote_issue {
             Some(QuoteIssue::Broken) => return Err(self.row_problem(BROKEN_QUOTES_ERROR)),
             Some(QuoteIssue::HoldsRows) => return Err(self.row_problem(EMBEDDED_ROWS_ERROR)),
@@ -144,7 +150,10 @@ impl<'a> RowCells<'a> {
         let quotes = "a cell that contains the delimiter needs quotes";
         let cause = if found > expected {
             format!("expected {expected} cells, found {found}; {quotes}")
-        } else if let Some(lacking) = headers.get(found).filter(|_| !self.columns.can_read(found)) {
+        } else if let Some(lacking) = headers
+            .get(found)
+            .filter(|_| !self.columns.accepts_cell_count(found))
+        {
             let lacking = quoted(lacking);
             format!(
                 "the row ends before the column {lacking}; add the missing cells, or delete \
@@ -159,11 +168,11 @@ impl<'a> RowCells<'a> {
     }
 
     /// The warning for a row that is read although its shape is unusual.
-    fn shape_warning(&self) -> Option<Problem> {
+    fn shape_warning(&self) -> Option<RowProblem> {
         let cause = match self.quote_issue {
             Some(QuoteIssue::Repaired) => REPAIRED_QUOTES_WARNING,
             Some(QuoteIssue::MayHoldRows) => EMBEDDED_ROWS_WARNING,
-            _ if !self.columns.is_complete(self.cells.len()) => {
+            _ if !self.columns.is_expected_cell_count(self.cells.len()) => {
                 return Some(self.short_row_warning());
             }
             _ => return None,
@@ -173,27 +182,28 @@ impl<'a> RowCells<'a> {
 
     /// Warns about a row with too few cells, quoting the cell that a new record would get its stock
     /// from.
-    fn short_row_warning(&self) -> Problem {
-        let quantity = self.position(Role::Quantity);
+    fn short_row_warning(&self) -> RowProblem {
+        let quantity = self.position(ColumnRole::Quantity);
         let is_uncounted = self.text(quantity).is_empty();
-        let expected = self.position(Role::Expected).filter(|_| is_uncounted);
-        self.problem(expected.or(quantity), SHORT_ROW_WARNING)
+        let expected = self.position(ColumnRole::Expected).filter(|_| is_uncounted);
+        self.cell_problem(expected.or(quantity), SHORT_ROW_WARNING)
     }
 
     /// Guesses which variants a row without a readable name might refer to. If its cells are in the
     /// wrong columns or contain embedded rows, any part of the row could be a SKU or an id.
-    fn guessed_names(&self) -> Vec<RecordName> {
+    fn guess_record_names(&self) -> Vec<RecordName> {
         if !self.may_name_a_record() {
             return Vec::new();
         }
-        let mut texts =
-            Vec::from([Role::Sku, Role::VariantId].map(|role| self.text(self.position(role))));
-        if self.check_shape().is_err() {
+        let mut texts = Vec::from(
+            [ColumnRole::Sku, ColumnRole::VariantId].map(|role| self.text(self.position(role))),
+        );
+        if self.check_cells_match_columns().is_err() {
             let separators = [self.file.header.delimiter, '\n', '"'];
             let parts = self.cells.iter().flat_map(|cell| cell.split(separators));
             texts.extend(parts.map(str::trim).chain(self.cells.iter().copied()));
         }
-        let has_ids = self.position(Role::VariantId).is_some();
+        let has_ids = self.position(ColumnRole::VariantId).is_some();
         let name = |text: &str| RecordName {
             sku: unescape_sku(text).ok().and_then(|text| Sku::new(text).ok()),
             variant_id: parse_whole_number(text, None)
@@ -209,22 +219,24 @@ impl<'a> RowCells<'a> {
         self.file.options.add.is_some()
     }
 
-    fn parse_row(&self) -> Result<Option<Row>, Problem> {
-        let quantity = self.units(self.position(Role::Quantity));
-        if quantity == Ok(None) && self.is_delivery() && self.has_name() {
-            return Err(self.problem(self.position(Role::Quantity), MISSING_QUANTITY_ERROR));
+    fn parse_row(&self) -> Result<Option<Row>, RowProblem> {
+        let quantity = self.parse_quantity_at(self.position(ColumnRole::Quantity));
+        if quantity == Ok(None) && self.is_delivery() && self.has_sku_or_variant_id() {
+            return Err(
+                self.cell_problem(self.position(ColumnRole::Quantity), MISSING_QUANTITY_ERROR)
+            );
         }
-        let expected = self.units(self.position(Role::Expected));
+        let expected = self.parse_quantity_at(self.position(ColumnRole::Expected));
         if quantity == Ok(None) && expected == Ok(None) && !self.may_regroup() {
             return Ok(None);
         }
         Ok(Some(Row {
             line: self.line,
-            name: self.name()?,
-            product_id: self.id(Role::ProductId)?,
+            name: self.parse_record_name()?,
+            product_id: self.id(ColumnRole::ProductId)?,
             quantity: quantity?,
             expected: expected?,
-            committed: self.committed_units()?,
+            committed: self.units_in_open_orders()?,
             // Treat an unreadable number of unavailable (damaged or held back) units as absent.
             // That number is used only for a warning, so it must not make the row invalid.
             unavailable: self
@@ -233,13 +245,15 @@ impl<'a> RowCells<'a> {
         }))
     }
 
-    fn name(&self) -> Result<RecordName, Problem> {
+    fn parse_record_name(&self) -> Result<RecordName, RowProblem> {
         let sku = self.sku()?;
-        let variant_id = self.id(Role::VariantId)?;
+        let variant_id = self.id(ColumnRole::VariantId)?;
         if sku.is_none() && variant_id.is_none() {
-            let position = self.position(Role::Sku).or(self.position(Role::VariantId));
+            let position = self
+                .position(ColumnRole::Sku)
+                .or(self.position(ColumnRole::VariantId));
             let advice = &self.file.naming_advice;
-            return Err(self.problem(position, format_args!("{MISSING_SKU_ERROR}; {advice}")));
+            return Err(self.cell_problem(position, format_args!("{MISSING_SKU_ERROR}; {advice}")));
         }
         Ok(RecordName {
             sku,
@@ -248,176 +262,189 @@ impl<'a> RowCells<'a> {
         })
     }
 
-    fn has_name(&self) -> bool {
+    fn has_sku_or_variant_id(&self) -> bool {
         let has = |role| !self.text(self.position(role)).is_empty();
-        has(Role::Sku) || has(Role::VariantId)
+        has(ColumnRole::Sku) || has(ColumnRole::VariantId)
     }
 
     fn may_regroup(&self) -> bool {
-        let has_product = !self.text(self.position(Role::ProductId)).is_empty();
-        self.file.options.regroup && has_product && self.has_name()
+        let has_product = !self.text(self.position(ColumnRole::ProductId)).is_empty();
+        self.file.options.regroup && has_product && self.has_sku_or_variant_id()
     }
 
     fn is_totals_row(&self) -> bool {
         let is_labelled = |role| sums::is_totals_label(self.text(self.position(role)));
-        if is_labelled(Role::Sku) || is_labelled(Role::VariantId) {
+        if is_labelled(ColumnRole::Sku) || is_labelled(ColumnRole::VariantId) {
             return true;
         }
-        if self.has_name() && self.check_shape().is_ok() {
+        if self.has_sku_or_variant_id() && self.check_cells_match_columns().is_ok() {
             return false;
         }
         sums::is_unnamed_totals_row(&self.cells, self.readable_quantity(), self.total_above)
     }
 
     /// Warnings about a valid row.
-    fn value_warnings(&self, row: &Row) -> Vec<Problem> {
+    fn value_warnings(&self, row: &Row) -> Vec<RowProblem> {
         let mut warnings = Vec::new();
         if let (Some(sku), None) = (&row.name.sku, row.name.variant_id) {
-            let position = self.position(Role::Sku);
+            let position = self.position(ColumnRole::Sku);
             if is_sku_list(sku.as_str()) {
-                warnings.push(self.problem(position, SKU_LIST_ERROR));
+                warnings.push(self.cell_problem(position, SKU_LIST_ERROR));
             }
-            if sums::has_total_word(sku.as_str()) && self.total_above.equals(row.quantity) {
-                warnings.push(self.problem(position, sums::TOTALS_ROW_WARNING));
+            if sums::has_total_word(sku.as_str())
+                && self.total_above.matches_sum_of_several_rows(row.quantity)
+            {
+                warnings.push(self.cell_problem(position, sums::TOTALS_ROW_WARNING));
             }
         }
         if let Some((position, no)) = self.columns.tracker
             && row.quantity.or(row.expected).map(Quantity::get) == Some(0)
             && self.text(Some(position)).eq_ignore_ascii_case(no)
         {
-            warnings.push(self.problem(Some(position), UNTRACKED_ITEM_WARNING));
+            warnings.push(self.cell_problem(Some(position), UNTRACKED_ITEM_WARNING));
         }
-        let quantity = self.position(Role::Quantity);
-        if has_plus(self.text(quantity)) && !self.is_delivery() {
-            warnings.push(self.problem(quantity, PLUS_SIGN_WARNING));
+        let quantity = self.position(ColumnRole::Quantity);
+        if has_plus_sign(self.text(quantity)) && !self.is_delivery() {
+            warnings.push(self.cell_problem(quantity, PLUS_SIGN_WARNING));
         }
-        let positions = [Role::Quantity, Role::Expected].map(|role| self.position(role));
+        let positions =
+            [ColumnRole::Quantity, ColumnRole::Expected].map(|role| self.position(role));
         let rounded = positions.into_iter();
         let rounded = rounded.filter(|position| may_be_rounded(self.text(*position)));
-        warnings.extend(rounded.map(|position| self.problem(position, ROUNDED_NUMBER_WARNING)));
+        warnings
+            .extend(rounded.map(|position| self.cell_problem(position, ROUNDED_NUMBER_WARNING)));
         if row.quantity.is_some_and(|quantity| quantity.get() > 0) {
-            warnings.extend(self.shortfall_warnings());
+            warnings.extend(self.missing_or_damaged_warnings());
         }
         warnings
     }
 
     /// Warnings about the missing or damaged units of a delivery's row.
-    fn shortfall_warnings(&self) -> impl Iterator<Item = Problem> {
+    fn missing_or_damaged_warnings(&self) -> impl Iterator<Item = RowProblem> {
         let positions = self.columns.shortfalls.iter().map(|at| Some(*at));
         positions
-            .filter(|position| means_some_units(self.text(*position)))
-            .map(|position| self.problem(position, SHORTFALL_WARNING))
+            .filter(|position| is_nonzero_or_yes(self.text(*position)))
+            .map(|position| self.cell_problem(position, UNREAD_SHORTFALL_COLUMN_WARNING))
     }
 
-    fn warehouse(&self) -> Result<Id, Problem> {
-        let position = self.position(Role::Warehouse);
+    fn warehouse(&self) -> Result<Id, RowProblem> {
+        let position = self.position(ColumnRole::Warehouse);
         let text = self.text(position);
-        if let Some(id) = self.file.options.warehouse_named(text) {
+        if let Some(id) = self.file.options.warehouse_id_for_name(text) {
             return Ok(id);
         }
         if position.is_some() && text.is_empty() {
             let cause =
                 "no warehouse; fill it in, or set a default for such rows, as in --warehouse 0";
-            return Err(self.problem(position, cause));
+            return Err(self.cell_problem(position, cause));
         }
         if self.is_unnumbered(text) {
             let cause = "the warehouse has no number; give it one with --warehouse NAME=NUMBER. If \
                 these are shelves, ignore the column with --column warehouse=";
-            return Err(self.problem(position, cause));
+            return Err(self.cell_problem(position, cause));
         }
-        Ok(self.id(Role::Warehouse)?.unwrap_or_default())
+        Ok(self.id(ColumnRole::Warehouse)?.unwrap_or_default())
     }
 
     fn is_unnumbered(&self, warehouse: &str) -> bool {
         let number = parse_whole_number(warehouse, None);
         let is_name = matches!(number, Err(NumberError::Text | NumberError::Fraction));
-        is_name && !warehouse.is_empty() && self.file.options.warehouse_named(warehouse).is_none()
+        is_name
+            && !warehouse.is_empty()
+            && self.file.options.warehouse_id_for_name(warehouse).is_none()
     }
 
-    fn sku(&self) -> Result<Option<Sku>, Problem> {
-        let position = self.position(Role::Sku);
-        match unescape_sku(self.text(position)).map_err(|cause| self.problem(position, cause))? {
+    fn sku(&self) -> Result<Option<Sku>, RowProblem> {
+        let position = self.position(ColumnRole::Sku);
+        match unescape_sku(self.text(position))
+            .map_err(|cause| self.cell_problem(position, cause))?
+        {
             "" => Ok(None),
             text => match Sku::new(text) {
                 Ok(sku) => Ok(Some(sku)),
-                Err(_) if is_sku_list(text) => Err(self.problem(position, SKU_LIST_ERROR)),
-                Err(error) => Err(self.problem(position, error.message_without_sku())),
+                Err(_) if is_sku_list(text) => Err(self.cell_problem(position, SKU_LIST_ERROR)),
+                Err(error) => Err(self.cell_problem(position, error.message_without_sku())),
             },
         }
     }
 
-    fn id(&self, role: Role) -> Result<Option<Id>, Problem> {
+    fn id(&self, role: ColumnRole) -> Result<Option<Id>, RowProblem> {
         let position = self.position(role);
         let text = self.text(position);
         if text.is_empty() {
             return Ok(None);
         }
         let invalid = |cause: &dyn Display| {
-            self.problem(position, self.columns.with_supplier_id_advice(role, cause))
+            self.cell_problem(position, self.columns.with_supplier_id_advice(role, cause))
         };
         if may_be_rounded(text) {
             return Err(invalid(&NumberError::Rounded));
         }
-        let number = self.number(position);
+        let number = self.parse_number_at(position);
         let id = Id::new(number.map_err(|error| invalid(&error))?);
         id.map(Some).map_err(|error| invalid(&error))
     }
 
-    fn units(&self, position: Option<usize>) -> Result<Option<Quantity>, Problem> {
+    fn parse_quantity_at(&self, position: Option<usize>) -> Result<Option<Quantity>, RowProblem> {
         let text = self.text(position);
-        let number = match self.number(position) {
+        let number = match self.parse_number_at(position) {
             Ok(number) => number,
             Err(_) if is_one_of(text, &NO_QUANTITY_WORDS) => return Ok(None),
             Err(_) if is_one_of(text, &SOLD_OUT_WORDS) => 0,
             Err(NumberError::Negative) if self.file.options.negative == Negative::Zero => 0,
             Err(NumberError::Negative) if !self.is_delivery() => {
-                return Err(self.problem(position, NEGATIVE_QUANTITY_ERROR));
+                return Err(self.cell_problem(position, NEGATIVE_QUANTITY_ERROR));
             }
             Err(error @ NumberError::Text)
-                if !self.is_delivery() && position == self.position(Role::Quantity) =>
+                if !self.is_delivery() && position == self.position(ColumnRole::Quantity) =>
             {
-                return Err(self.problem(position, format_args!("{error}; {EMPTY_CELL_HINT}")));
+                return Err(self.cell_problem(position, format_args!("{error}; {EMPTY_CELL_HINT}")));
             }
-            Err(error) => return Err(self.problem(position, error)),
+            Err(error) => return Err(self.cell_problem(position, error)),
         };
-        let units = Quantity::new(number).map_err(|error| self.problem(position, error))?;
+        let units = Quantity::new(number).map_err(|error| self.cell_problem(position, error))?;
         Ok(Some(units))
     }
 
     /// The units of open orders that the quantity includes.
-    fn committed_units(&self) -> Result<Option<ColumnUnits>, Problem> {
-        let units = self.first_nonzero_column(self.columns.committed())?;
-        Ok(units.filter(|_| !self.has_subtracted_orders()))
+    fn units_in_open_orders(&self) -> Result<Option<ColumnUnits>, RowProblem> {
+        let units = self.first_nonzero_column(self.columns.open_order_positions())?;
+        Ok(units.filter(|_| !self.quantity_excludes_open_orders()))
     }
 
     /// Whether the row's own figures show that its quantity already excludes open orders, as with
     /// 10 on hand, 2 reserved and a quantity of 8.
-    fn has_subtracted_orders(&self) -> bool {
-        let units = |position| Some(self.units(Some(position)).ok()??.get());
+    fn quantity_excludes_open_orders(&self) -> bool {
+        let units = |position| Some(self.parse_quantity_at(Some(position)).ok()??.get());
         let Some(on_hand) = self.columns.on_hand.and_then(units) else {
             return false;
         };
-        let ordered = self.columns.committed().iter().copied().filter_map(units);
+        let ordered = self
+            .columns
+            .open_order_positions()
+            .iter()
+            .copied()
+            .filter_map(units);
         let free = ordered.fold(on_hand, u64::saturating_sub);
         self.readable_quantity().map(Quantity::get) == Some(free)
     }
 
     /// The first of these columns that has any units.
-    fn first_nonzero_column(&self, positions: &[usize]) -> Result<Option<ColumnUnits>, Problem> {
+    fn first_nonzero_column(&self, positions: &[usize]) -> Result<Option<ColumnUnits>, RowProblem> {
         for &position in positions {
-            if let Some(units @ 1..) = self.units(Some(position))?.map(Quantity::get) {
+            if let Some(units @ 1..) = self.parse_quantity_at(Some(position))?.map(Quantity::get) {
                 return Ok(Some(ColumnUnits { position, units }));
             }
         }
         Ok(None)
     }
 
-    fn number(&self, position: Option<usize>) -> Result<u64, NumberError> {
-        let decimal = position.and_then(|position| self.file.decimal(position));
+    fn parse_number_at(&self, position: Option<usize>) -> Result<u64, NumberError> {
+        let decimal = position.and_then(|position| self.file.decimal_mark_of_column(position));
         parse_whole_number(self.text(position), decimal)
     }
 
-    fn position(&self, role: Role) -> Option<usize> {
+    fn position(&self, role: ColumnRole) -> Option<usize> {
         self.columns.position(role)
     }
 
@@ -426,13 +453,13 @@ impl<'a> RowCells<'a> {
         cell.copied().unwrap_or_default()
     }
 
-    fn problem(&self, position: Option<usize>, cause: impl Display) -> Problem {
+    fn cell_problem(&self, position: Option<usize>, cause: impl Display) -> RowProblem {
         self.columns
-            .problem(self.line, position, self.text(position), cause)
+            .cell_problem(self.line, position, self.text(position), cause)
     }
 
-    fn row_problem(&self, cause: impl Display) -> Problem {
+    fn row_problem(&self, cause: impl Display) -> RowProblem {
         let text = self.cells.join(&self.file.header.delimiter.to_string());
-        self.columns.problem(self.line, None, text, cause)
+        self.columns.cell_problem(self.line, None, text, cause)
     }
 }

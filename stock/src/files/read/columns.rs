@@ -7,14 +7,15 @@ mod roles;
 use std::fmt;
 
 use self::headers::{
-    AVAILABLE_HEADERS, COMMITTED_HEADERS, COUNT_HEADERS, EXPECTED_HEADERS, EXPORT_HEADERS,
-    EXPORT_ONLY_HEADERS, FALLBACK_LEVEL_HEADERS, FALLBACK_SKU_HEADERS, LEVEL_HEADERS, SKU_HEADERS,
-    UNAVAILABLE_HEADERS, WAREHOUSE_HEADERS, is_added_on_demand, simplified,
+    AVAILABLE_HEADERS, COUNTED_UNITS_HEADERS, EXPECTED_STOCK_HEADERS, EXPORT_HEADERS,
+    EXPORT_ONLY_HEADERS, FALLBACK_SKU_HEADERS, FALLBACK_STOCK_LEVEL_HEADERS,
+    OPEN_ORDER_UNITS_HEADERS, SKU_HEADERS, STOCK_LEVEL_HEADERS, UNAVAILABLE_HEADERS,
+    WAREHOUSE_HEADERS, is_added_mid_file_by_woocommerce, simplify_header,
 };
 use self::roles::AVAILABLE_COLUMN_NAME;
-pub(crate) use self::roles::{NamedColumn, Role};
+pub(crate) use self::roles::{ColumnOverride, ColumnRole};
 use super::number::is_number;
-use crate::files::error::Problem;
+use crate::files::error::RowProblem;
 use crate::files::quoting::quoted;
 
 const MAX_LISTED_HEADERS: usize = 60;
@@ -50,7 +51,7 @@ pub(crate) struct Columns {
     mode: ImportMode,
     headers: Vec<String>,
     simplified: Vec<String>,
-    positions: [Option<usize>; Role::ALL.len()],
+    positions: [Option<usize>; ColumnRole::ALL.len()],
     /// Whether the user has said that the quantity has only the available units.
     is_named_available: bool,
     committed: Vec<usize>,
@@ -71,13 +72,13 @@ pub(crate) struct Columns {
 impl Columns {
     pub(super) fn new(
         cells: &[&str],
-        named: &[NamedColumn],
+        named: &[ColumnOverride],
         mode: ImportMode,
     ) -> Result<Self, HeaderMismatch> {
         let mut columns = Self {
             mode,
             headers: cells.iter().map(|cell| (*cell).to_owned()).collect(),
-            simplified: cells.iter().map(|cell| simplified(cell)).collect(),
+            simplified: cells.iter().map(|cell| simplify_header(cell)).collect(),
             positions: Default::default(),
             is_named_available: false,
             committed: Vec::new(),
@@ -87,40 +88,42 @@ impl Columns {
             unread_locations: Vec::new(),
             shortfalls: Vec::new(),
         };
-        columns.committed = columns.unassigned_with_header(COMMITTED_HEADERS);
+        columns.committed = columns.unassigned_with_header(OPEN_ORDER_UNITS_HEADERS);
         if let Err(cause) = columns.assign_roles(named) {
             return Err(columns.into_mismatch(named, cause));
         }
-        let is_named = named.iter().any(|named| named.role == Role::Warehouse);
-        if !is_named && columns.position(Role::Warehouse).is_none() {
+        let is_named = named
+            .iter()
+            .any(|named| named.role == ColumnRole::Warehouse);
+        if !is_named && columns.position(ColumnRole::Warehouse).is_none() {
             columns.unread_locations = columns.find_location_columns();
         }
         if mode == ImportMode::Delivery {
             columns.committed.clear();
-            columns.shortfalls = columns.find_shortfall_columns();
+            columns.shortfalls = columns.find_missing_or_damaged_columns();
             return Ok(columns);
         }
-        if columns.reads_available_units() {
+        if columns.quantity_is_available_units() {
             columns.committed.clear();
         } else {
             columns.unavailable = columns.unassigned_with_header(UNAVAILABLE_HEADERS);
         }
         columns.on_hand = columns.find_on_hand_column();
-        columns.tracker = columns.find_tracker_column();
+        columns.tracker = columns.find_stock_tracking_column();
         Ok(columns)
     }
 
     /// False for a file that has only products.
     pub(crate) fn has_quantity(&self) -> bool {
-        self.position(Role::Quantity).is_some()
+        self.position(ColumnRole::Quantity).is_some()
     }
 
-    pub(crate) fn position(&self, role: Role) -> Option<usize> {
+    pub(crate) fn position(&self, role: ColumnRole) -> Option<usize> {
         self.positions[role as usize]
     }
 
     /// The positions of the columns that show how much of the quantity is in open orders.
-    pub(super) fn committed(&self) -> &[usize] {
+    pub(super) fn open_order_positions(&self) -> &[usize] {
         &self.committed
     }
 
@@ -130,38 +133,41 @@ impl Columns {
     }
 
     /// The positions of all columns that decide what a row does.
-    pub(super) fn read_positions(&self) -> impl Iterator<Item = usize> {
+    pub(super) fn positions_in_use(&self) -> impl Iterator<Item = usize> {
         let with_role = self.positions.iter().flatten();
         with_role.chain(&self.committed).copied()
     }
 
     /// How many cells a row needs, up to the last one that is read.
-    pub(super) fn needed_cells(&self) -> usize {
+    pub(super) fn min_cells_per_row(&self) -> usize {
         let needed = self
-            .read_positions()
-            .filter(|at| !self.is_count_column(*at));
+            .positions_in_use()
+            .filter(|at| !self.is_count_beside_expected(*at));
         needed.max().map_or(0, |last| last + 1)
     }
 
     /// Whether a row with this many cells reaches every column that is read, and is no longer than
     /// the header.
-    pub(super) fn can_read(&self, cells: usize) -> bool {
-        (self.needed_cells()..=self.headers.len()).contains(&cells)
+    pub(super) fn accepts_cell_count(&self, cells: usize) -> bool {
+        (self.min_cells_per_row()..=self.headers.len()).contains(&cells)
     }
 
-    /// Like [`can_read`](Self::can_read), but any missing cells must also be ones that programs are
-    /// known to omit.
-    pub(super) fn is_complete(&self, cells: usize) -> bool {
+    /// Like [`accepts_cell_count`](Self::accepts_cell_count), but any missing cells must also be
+    /// ones that programs are known to omit.
+    pub(super) fn is_expected_cell_count(&self, cells: usize) -> bool {
         let may_lack = |position: usize| {
             let header = &self.headers[position];
-            header.is_empty() || self.is_count_column(position) || is_added_on_demand(header)
+            header.is_empty()
+                || self.is_count_beside_expected(position)
+                || is_added_mid_file_by_woocommerce(header)
         };
-        self.can_read(cells) && (cells..self.headers.len()).all(may_lack)
+        self.accepts_cell_count(cells) && (cells..self.headers.len()).all(may_lack)
     }
 
     /// Whether the file is a stock count, whose rows should refer to existing records.
     pub(crate) fn is_stock_count(&self) -> bool {
-        self.position(Role::Expected).is_some() || self.quantity_is_one_of(COUNT_HEADERS)
+        self.position(ColumnRole::Expected).is_some()
+            || self.quantity_is_one_of(COUNTED_UNITS_HEADERS)
     }
 
     /// Whether the file comes from `stock export`.
@@ -170,7 +176,7 @@ impl Columns {
     }
 
     /// Whether the quantity leaves out the units of open orders.
-    pub(crate) fn reads_available_units(&self) -> bool {
+    pub(crate) fn quantity_is_available_units(&self) -> bool {
         self.is_named_available || self.quantity_is_one_of(AVAILABLE_HEADERS)
     }
 
@@ -178,8 +184,8 @@ impl Columns {
     /// quantity only matched a fallback header such as `Inventory`, which a title could also
     /// contain.
     pub(super) fn may_be_title(&self) -> bool {
-        self.role_has_header(Role::Sku, FALLBACK_SKU_HEADERS)
-            || self.quantity_is_one_of(FALLBACK_LEVEL_HEADERS)
+        self.role_has_header(ColumnRole::Sku, FALLBACK_SKU_HEADERS)
+            || self.quantity_is_one_of(FALLBACK_STOCK_LEVEL_HEADERS)
     }
 
     pub(super) fn headers(&self) -> &[String] {
@@ -187,14 +193,14 @@ impl Columns {
     }
 
     /// Makes a message about the cell at this position.
-    pub(crate) fn problem(
+    pub(crate) fn cell_problem(
         &self,
         line: u64,
         position: Option<usize>,
         value: impl fmt::Display,
         cause: impl fmt::Display,
-    ) -> Problem {
-        Problem {
+    ) -> RowProblem {
+        RowProblem {
             line,
             column: position.map(|position| self.headers[position].clone()),
             value: value.to_string(),
@@ -205,24 +211,30 @@ impl Columns {
 
     /// Whether this column holds a count next to an `expected` column. A row may omit that cell,
     /// because editors drop the delimiter before an export's empty `counted`.
-    fn is_count_column(&self, position: usize) -> bool {
-        self.position(Role::Quantity) == Some(position) && self.position(Role::Expected).is_some()
+    fn is_count_beside_expected(&self, position: usize) -> bool {
+        self.position(ColumnRole::Quantity) == Some(position)
+            && self.position(ColumnRole::Expected).is_some()
     }
 
     fn quantity_is_one_of(&self, headers: &[&str]) -> bool {
-        self.role_has_header(Role::Quantity, headers)
+        self.role_has_header(ColumnRole::Quantity, headers)
     }
 
-    fn role_has_header(&self, role: Role, headers: &[&str]) -> bool {
+    fn role_has_header(&self, role: ColumnRole, headers: &[&str]) -> bool {
         let position = self.position(role);
         position.is_some_and(|position| headers.contains(&self.simplified[position].as_str()))
     }
 
-    fn assign_roles(&mut self, named: &[NamedColumn]) -> Result<(), String> {
-        let quantities = || named.iter().filter(|named| named.role == Role::Quantity);
-        let is_contradicted = |available: &NamedColumn| {
+    fn assign_roles(&mut self, named: &[ColumnOverride]) -> Result<(), String> {
+        let quantities = || {
+            named
+                .iter()
+                .filter(|named| named.role == ColumnRole::Quantity)
+        };
+        let is_contradicted = |available: &ColumnOverride| {
             quantities().any(|other| {
-                !other.is_available && simplified(&other.header) != simplified(&available.header)
+                !other.is_available
+                    && simplify_header(&other.header) != simplify_header(&available.header)
             })
         };
         if quantities().any(|column| column.is_available && is_contradicted(column)) {
@@ -231,38 +243,40 @@ impl Columns {
                  only one of them"
             ));
         }
-        for NamedColumn { role, header, .. } in named {
+        for ColumnOverride { role, header, .. } in named {
             self.positions[*role as usize] = None;
             if !header.is_empty() {
                 let missing = || format!("there is no column {}", quoted(header));
-                let position = self.find_unique(*role, &[&simplified(header)])?;
+                let position =
+                    self.find_only_column_for_role(*role, &[&simplify_header(header)])?;
                 self.positions[*role as usize] = Some(position.ok_or_else(missing)?);
             }
         }
         self.is_named_available = named.iter().any(|named| {
-            named.is_available && self.quantity_is_one_of(&[&simplified(&named.header)])
+            named.is_available && self.quantity_is_one_of(&[&simplify_header(&named.header)])
         });
-        for role in Role::ALL {
-            let is_read = self.mode != ImportMode::Delivery || role != Role::Expected;
+        for role in ColumnRole::ALL {
+            let is_read = self.mode != ImportMode::Delivery || role != ColumnRole::Expected;
             if is_read && named.iter().all(|named| named.role != role) {
-                self.positions[role as usize] = self.find_unique(role, self.known_headers(role))?;
+                self.positions[role as usize] =
+                    self.find_only_column_for_role(role, self.known_headers(role))?;
             }
         }
         let has = |role| self.position(role).is_some();
-        if !has(Role::Sku) && !has(Role::VariantId) {
+        if !has(ColumnRole::Sku) && !has(ColumnRole::VariantId) {
             return Err("no column has SKUs: use --column sku=HEADER or variant_id=HEADER".into());
         }
-        let regroups = self.mode == ImportMode::Regrouping && has(Role::ProductId);
-        if !has(Role::Quantity) && !regroups {
-            let advice = self.advice_for_quantities();
+        let regroups = self.mode == ImportMode::Regrouping && has(ColumnRole::ProductId);
+        if !has(ColumnRole::Quantity) && !regroups {
+            let advice = self.advice_for_choosing_quantity();
             return Err(format!("no column has quantities: {advice}"));
         }
-        let is_chosen = named.iter().any(|named| named.role == Role::Quantity);
-        let Some(position) = self.renamed_count_column().filter(|_| !is_chosen) else {
+        let is_chosen = named.iter().any(|named| named.role == ColumnRole::Quantity);
+        let Some(position) = self.find_renamed_counted_column().filter(|_| !is_chosen) else {
             return Ok(());
         };
         let advice = match self.mode {
-            ImportMode::Delivery => self.advice_for_arrival(position),
+            ImportMode::Delivery => self.advice_for_delivered_units(position),
             _ => "choose it or `stock` with --column quantity=HEADER".to_owned(),
         };
         let header = quoted(&self.headers[position]);
@@ -273,13 +287,13 @@ impl Columns {
 
     /// Finds an unknown header in the position where an export has `counted`. Falling back to the
     /// exported `stock` as the quantity would bring back units that were shipped since the export.
-    fn renamed_count_column(&self) -> Option<usize> {
+    fn find_renamed_counted_column(&self) -> Option<usize> {
         let position = 1 + self.unassigned_with_header(&["reservedstock"]).first()?;
         let is_unknown =
             !self.positions.contains(&Some(position)) && !self.committed.contains(&position);
         let is_export = self.has_any_header(&["stock"]) && self.has_any_header(&["availablestock"]);
         let has_header = !self.headers.get(position)?.is_empty();
-        (is_export && is_unknown && has_header && !self.has_any_header(COUNT_HEADERS))
+        (is_export && is_unknown && has_header && !self.has_any_header(COUNTED_UNITS_HEADERS))
             .then_some(position)
     }
 
@@ -288,33 +302,37 @@ impl Columns {
         simplified.any(|header| headers.contains(&header.as_str()))
     }
 
-    fn known_headers(&self, role: Role) -> &'static [&'static str] {
+    fn known_headers(&self, role: ColumnRole) -> &'static [&'static str] {
         let has = |headers: &[&str]| self.has_any_header(headers);
         match role {
-            Role::Sku if has(SKU_HEADERS) || has(&["variantid"]) => SKU_HEADERS,
-            Role::Sku => FALLBACK_SKU_HEADERS,
+            ColumnRole::Sku if has(SKU_HEADERS) || has(&["variantid"]) => SKU_HEADERS,
+            ColumnRole::Sku => FALLBACK_SKU_HEADERS,
             // Ignore the id columns in a product list of Medusa or Shopify, because they hold the
             // ids of that system.
-            Role::VariantId | Role::ProductId if has(&["variantsku"]) => &[],
-            Role::VariantId => &["variantid"],
-            Role::ProductId => &["productid"],
-            Role::Warehouse => WAREHOUSE_HEADERS,
-            Role::Quantity if has(COUNT_HEADERS) => COUNT_HEADERS,
-            Role::Quantity if has(LEVEL_HEADERS) => LEVEL_HEADERS,
-            Role::Quantity => FALLBACK_LEVEL_HEADERS,
-            Role::Expected if has(EXPECTED_HEADERS) => EXPECTED_HEADERS,
+            ColumnRole::VariantId | ColumnRole::ProductId if has(&["variantsku"]) => &[],
+            ColumnRole::VariantId => &["variantid"],
+            ColumnRole::ProductId => &["productid"],
+            ColumnRole::Warehouse => WAREHOUSE_HEADERS,
+            ColumnRole::Quantity if has(COUNTED_UNITS_HEADERS) => COUNTED_UNITS_HEADERS,
+            ColumnRole::Quantity if has(STOCK_LEVEL_HEADERS) => STOCK_LEVEL_HEADERS,
+            ColumnRole::Quantity => FALLBACK_STOCK_LEVEL_HEADERS,
+            ColumnRole::Expected if has(EXPECTED_STOCK_HEADERS) => EXPECTED_STOCK_HEADERS,
             // `Expected` is the stock that a record should have before the import overwrites it.
             // Use no column for it if the import reads only the available units from another
             // system's file. That system's total also includes units that are not for sale, so it
             // would not match the stock stored here.
-            Role::Expected if self.reads_available_units() && !has(EXPORT_ONLY_HEADERS) => &[],
-            Role::Expected if has(COUNT_HEADERS) => LEVEL_HEADERS,
+            ColumnRole::Expected
+                if self.quantity_is_available_units() && !has(EXPORT_ONLY_HEADERS) =>
+            {
+                &[]
+            }
+            ColumnRole::Expected if has(COUNTED_UNITS_HEADERS) => STOCK_LEVEL_HEADERS,
             // The file was written by `stock export`, so its column `stock` shows each record's
             // stock at the time of the export. If the new quantities come from another column, use
             // `stock` as the value that the record should still have. The import then notices if
             // the stock has changed since the export.
-            Role::Expected if has(EXPORT_HEADERS) => &["stock"],
-            Role::Expected => &["onhandcurrent"],
+            ColumnRole::Expected if has(EXPORT_HEADERS) => &["stock"],
+            ColumnRole::Expected => &["onhandcurrent"],
         }
     }
 
@@ -326,15 +344,19 @@ impl Columns {
             .collect()
     }
 
-    fn find_unique(&self, role: Role, headers: &[&str]) -> Result<Option<usize>, String> {
+    fn find_only_column_for_role(
+        &self,
+        role: ColumnRole,
+        headers: &[&str],
+    ) -> Result<Option<usize>, String> {
         match self.unassigned_with_header(headers)[..] {
             [] => Ok(None),
             [position] => Ok(Some(position)),
             [first, second, ..] => {
                 let [first, second] = [first, second].map(|at| quoted(&self.headers[at]));
                 let name = role.name();
-                let advice = if self.mode == ImportMode::Delivery && role == Role::Quantity {
-                    self.advice_for_quantities()
+                let advice = if self.mode == ImportMode::Delivery && role == ColumnRole::Quantity {
+                    self.advice_for_choosing_quantity()
                 } else {
                     format!("rename one, or choose with --column {name}=HEADER")
                 };
@@ -345,12 +367,12 @@ impl Columns {
         }
     }
 
-    fn into_mismatch(mut self, named: &[NamedColumn], cause: String) -> HeaderMismatch {
+    fn into_mismatch(mut self, named: &[ColumnOverride], cause: String) -> HeaderMismatch {
         self.positions = Default::default();
         let known =
-            Role::ALL.map(|role| self.unassigned_with_header(self.known_headers(role)).len());
-        let is_there = |named: &&NamedColumn| {
-            !named.header.is_empty() && self.simplified.contains(&simplified(&named.header))
+            ColumnRole::ALL.map(|role| self.unassigned_with_header(self.known_headers(role)).len());
+        let is_there = |named: &&ColumnOverride| {
+            !named.header.is_empty() && self.simplified.contains(&simplify_header(&named.header))
         };
         let headers: Vec<_> = self
             .headers
@@ -376,10 +398,10 @@ impl Columns {
 /// Lists the columns that are read, in the spelling of `--column`.
 impl fmt::Display for Columns {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let used = Role::ALL.into_iter().filter_map(|role| {
+        let used = ColumnRole::ALL.into_iter().filter_map(|role| {
             let header = &self.headers[self.position(role)?];
             let name = match role {
-                Role::Quantity if self.is_named_available => AVAILABLE_COLUMN_NAME,
+                ColumnRole::Quantity if self.is_named_available => AVAILABLE_COLUMN_NAME,
                 _ => role.name(),
             };
             Some(format!("{name}={}", quoted(header)))

@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use super::columns::{Columns, HeaderMismatch, Role};
+use super::columns::{ColumnRole, Columns, HeaderMismatch};
 use super::number::{is_number, may_be_units};
 use super::options::Options;
-use super::source::Source;
-use super::table::Table;
+use super::source::RereadableFile;
+use super::table::TextRowReader;
 use crate::files::error::FileError;
 use crate::files::quoting::quoted;
 
@@ -29,7 +29,7 @@ impl Header {
     ///
     /// A row such as `SKU,Inventory` is a title if another header follows before the first
     /// quantity.
-    pub(super) fn find(source: &Source, options: &Options) -> Result<Self, FileError> {
+    pub(super) fn find(source: &RereadableFile, options: &Options) -> Result<Self, FileError> {
         let first = Self::find_in(&(0..u64::MAX), source, options)?;
         if !first.columns.may_be_title() {
             return Ok(first);
@@ -39,8 +39,8 @@ impl Header {
     }
 
     /// The warning for a header that may be the first row of data.
-    pub(super) fn warning(&self) -> Option<String> {
-        let header = &self.columns.headers()[self.columns.position(Role::Quantity)?];
+    pub(super) fn may_be_data_warning(&self) -> Option<String> {
+        let header = &self.columns.headers()[self.columns.position(ColumnRole::Quantity)?];
         is_number(header).then(|| {
             format!(
                 "line {} is read as the header, but {} is a number. If that line is a row of \
@@ -52,10 +52,14 @@ impl Header {
     }
 
     /// Searches this range of lines for the header, trying each delimiter in turn.
-    fn find_in(lines: &Range<u64>, source: &Source, options: &Options) -> Result<Self, FileError> {
+    fn find_in(
+        lines: &Range<u64>,
+        source: &RereadableFile,
+        options: &Options,
+    ) -> Result<Self, FileError> {
         let mut search = HeaderSearch::default();
         for delimiter in DELIMITERS {
-            match search.scan(lines, source, delimiter, options) {
+            match search.scan_with_delimiter(lines, source, delimiter, options) {
                 Ok(Some(header)) => return Ok(header),
                 Ok(None) => {}
                 Err(error) => search.read_error = Some(error),
@@ -66,9 +70,13 @@ impl Header {
 
     /// Returns the first line below this header that has a quantity, or `u64::MAX` if none of the
     /// first rows has one.
-    fn line_of_first_quantity(&self, source: &Source, options: &Options) -> Result<u64, FileError> {
-        let mut table = Table::new(source, self.delimiter, options.quotes)?;
-        let position = self.columns.position(Role::Quantity);
+    fn line_of_first_quantity(
+        &self,
+        source: &RereadableFile,
+        options: &Options,
+    ) -> Result<u64, FileError> {
+        let mut table = TextRowReader::new(source, self.delimiter, options.quotes)?;
+        let position = self.columns.position(ColumnRole::Quantity);
         for _ in 0..MAX_HEADER_SEARCH_ROWS {
             let Some(row) = table.next_row(None)? else {
                 break;
@@ -128,14 +136,14 @@ impl RejectedHeader {
 }
 
 impl HeaderSearch {
-    fn scan(
+    fn scan_with_delimiter(
         &mut self,
         lines: &Range<u64>,
-        source: &Source,
+        source: &RereadableFile,
         delimiter: char,
         options: &Options,
     ) -> Result<Option<Header>, FileError> {
-        let mut table = Table::new(source, delimiter, options.quotes)?;
+        let mut table = TextRowReader::new(source, delimiter, options.quotes)?;
         let mut is_below_headers = false;
         for _ in 0..MAX_HEADER_SEARCH_ROWS {
             let Some(row) = table.next_row(None)? else {

@@ -6,7 +6,7 @@ use std::io::{self, BufRead as _, BufReader};
 
 use encoding_rs::{Encoding, UTF_8};
 
-use super::source::{Source, Utf8Reader};
+use super::source::{RereadableFile, Utf8Reader};
 use crate::files::error::FileError;
 
 /// Large enough for rows with long product descriptions.
@@ -32,9 +32,9 @@ pub(super) struct LineReader {
 }
 
 impl LineReader {
-    pub(super) fn new(source: &Source) -> io::Result<Self> {
+    pub(super) fn new(source: &RereadableFile) -> io::Result<Self> {
         Ok(Self {
-            text: BufReader::new(source.text()?),
+            text: BufReader::new(source.utf8_reader_from_start()?),
             encoding: source.encoding(),
             ahead: VecDeque::new(),
             number: 1,
@@ -43,7 +43,7 @@ impl LineReader {
     }
 
     /// The number of the next line.
-    pub(super) fn number(&self) -> u64 {
+    pub(super) fn next_line_number(&self) -> u64 {
         self.number
     }
 

@@ -21,7 +21,7 @@ pub(crate) const MAX_SPREADSHEET_DIGITS: usize = 15;
 
 /// The largest exponent accepted for a number like `1.2E+03`, whose last digits must be padded with
 /// zeros. Spreadsheets round numbers from 10^11 upwards, and also in narrow columns.
-const MAX_PADDED_EXPONENT: usize = 8;
+const MAX_ZERO_PADDED_EXPONENT: usize = 8;
 
 /// What Shopify, WooCommerce and Wix write where a row has no stock of its own.
 pub(super) const NO_QUANTITY_WORDS: [&str; 5] =
@@ -58,7 +58,7 @@ pub(super) fn parse_whole_number(cell: &str, decimal: Option<Decimal>) -> Result
     if is_digits(cell) {
         return cell.parse().map_err(|_| NumberError::TooLarge);
     }
-    if decimal.is_some_and(|named| proven_decimal(cell).is_some_and(|mark| mark != named)) {
+    if decimal.is_some_and(|named| infer_decimal_mark(cell).is_some_and(|mark| mark != named)) {
         return Err(NumberError::OtherMark);
     }
     let SignedText {
@@ -73,7 +73,7 @@ pub(super) fn parse_whole_number(cell: &str, decimal: Option<Decimal>) -> Result
 }
 
 /// Infers the decimal mark from a cell that is a valid number with only one of the two marks.
-pub(super) fn proven_decimal(cell: &str) -> Option<Decimal> {
+pub(super) fn infer_decimal_mark(cell: &str) -> Option<Decimal> {
     let magnitude = SignedText::of(cell).magnitude;
     let last = magnitude
         .chars()
@@ -95,15 +95,16 @@ pub(super) fn is_scientific(text: &str) -> bool {
 
 /// Whether this is a number like `1.2E+03`, which does not show its last digits.
 pub(super) fn may_be_rounded(cell: &str) -> bool {
-    ScientificNumber::of(SignedText::of(cell).magnitude).is_some_and(|number| number.is_padded())
+    ScientificNumber::of(SignedText::of(cell).magnitude)
+        .is_some_and(|number| number.needs_zero_padding())
 }
 
 /// Whether this is a number like `+12`, which looks like a change and not like a count.
-pub(super) fn has_plus(cell: &str) -> bool {
-    without_text_mark(cell).starts_with('+')
+pub(super) fn has_plus_sign(cell: &str) -> bool {
+    strip_spreadsheet_text_escape(cell).starts_with('+')
 }
 
-fn without_text_mark(cell: &str) -> &str {
+fn strip_spreadsheet_text_escape(cell: &str) -> &str {
     let text = formula_text(cell).or_else(|| cell.strip_prefix('\''));
     text.unwrap_or(cell)
 }
@@ -136,7 +137,7 @@ pub(super) fn leading_units(cell: &str) -> Option<&str> {
 }
 
 /// Whether a cell has a number other than 0, or a mark such as `yes`.
-pub(super) fn means_some_units(cell: &str) -> bool {
+pub(super) fn is_nonzero_or_yes(cell: &str) -> bool {
     let is_nonzero = |units: &str| units.contains(|digit| ('1'..='9').contains(&digit));
     leading_units(cell).is_some_and(is_nonzero) || is_one_of(cell, &["yes", "y", "x", "true"])
 }
@@ -154,7 +155,7 @@ struct SignedText<'a> {
 impl<'a> SignedText<'a> {
     /// Accountants write `(2)` and `2-` for `-2`.
     fn of(cell: &'a str) -> Self {
-        let text = without_text_mark(cell);
+        let text = strip_spreadsheet_text_escape(cell);
         let negative = text.strip_prefix(['-', '−', '–']);
         let negative = negative.or_else(|| text.strip_suffix('-'));
         let negative = negative.or_else(|| text.strip_prefix('(')?.strip_suffix(')'));
@@ -188,7 +189,7 @@ impl<'a> ScientificNumber<'a> {
         })
     }
 
-    fn is_padded(&self) -> bool {
+    fn needs_zero_padding(&self) -> bool {
         !self.is_below_one && self.decimals.len() < self.power
     }
 
@@ -197,7 +198,7 @@ impl<'a> ScientificNumber<'a> {
             let is_zero = is_zeros(self.first) && is_zeros(self.decimals);
             return is_zero.then_some(0).ok_or(NumberError::Fraction);
         }
-        if self.is_padded() && self.power > MAX_PADDED_EXPONENT {
+        if self.needs_zero_padding() && self.power > MAX_ZERO_PADDED_EXPONENT {
             return Err(NumberError::Rounded);
         }
         let decimals = format!("{:0<width$}", self.decimals, width = self.power.min(20));

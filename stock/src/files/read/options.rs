@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
 
-use super::columns::{ImportMode, NamedColumn};
+use super::columns::{ColumnOverride, ImportMode};
 use super::number::Decimal;
 use crate::domain::note::{MAX_REFERENCE, Reference};
 use crate::domain::operation::Id;
@@ -20,11 +20,11 @@ pub(crate) struct Options {
     /// ignores that column, and available=HEADER reads a quantity that excludes units in open
     /// orders.
     #[arg(long, value_name = "NAME=HEADER")]
-    pub(crate) column: Vec<NamedColumn>,
+    pub(crate) column: Vec<ColumnOverride>,
     /// Map a warehouse name in the file to a number. A bare number applies to rows without a
     /// warehouse.
     #[arg(long, value_name = "NAME=NUMBER")]
-    pub(super) warehouse: Vec<NamedWarehouse>,
+    pub(super) warehouse: Vec<WarehouseMapping>,
     /// Decimal mark for ambiguous numbers such as 1.200: point or comma.
     #[arg(long, value_name = "MARK", hide_possible_values = true)]
     pub(super) decimal: Option<Decimal>,
@@ -68,19 +68,19 @@ impl Options {
     }
 
     /// Whether the file is a delivery and the user did not choose its quantity column.
-    pub(super) fn guesses_delivery_column(&self) -> bool {
-        self.add.is_some() && !self.column.iter().any(NamedColumn::is_quantity)
+    pub(super) fn guesses_delivery_quantity_column(&self) -> bool {
+        self.add.is_some() && !self.column.iter().any(ColumnOverride::is_quantity)
     }
 
     /// Looks up the number that `--warehouse` maps this name to. Rows without a warehouse use the
     /// empty name.
-    pub(super) fn warehouse_named(&self, name: &str) -> Option<Id> {
+    pub(super) fn warehouse_id_for_name(&self, name: &str) -> Option<Id> {
         let name = name.to_lowercase();
         Some(self.warehouse.iter().rfind(|named| named.name == name)?.id)
     }
 
     /// Whether the rows of one record are added up.
-    pub(crate) fn sums_rows(&self) -> bool {
+    pub(crate) fn sums_repeated_rows(&self) -> bool {
         self.add.is_some() || self.repeats == Repeats::Add
     }
 }
@@ -134,13 +134,13 @@ pub(crate) enum BelowCommitted {
 /// A parsed `--warehouse` value, such as `Berlin=1`. With an empty name, it applies to rows without
 /// a warehouse.
 #[derive(Debug, Clone)]
-pub(super) struct NamedWarehouse {
+pub(super) struct WarehouseMapping {
     /// In lower case.
     pub(super) name: String,
     pub(super) id: Id,
 }
 
-impl FromStr for NamedWarehouse {
+impl FromStr for WarehouseMapping {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {

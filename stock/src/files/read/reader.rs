@@ -6,12 +6,12 @@ use super::cells::RowCells;
 use super::file::StockFile;
 use super::rows::{Row, RowEntry};
 use super::sums::RunningTotal;
-use super::table::Table;
+use super::table::TextRowReader;
 use crate::domain::operation::Id;
 use crate::files::error::FileError;
 
 /// How many unmapped warehouse names to remember for the advice.
-const MAX_UNNUMBERED_WAREHOUSES: usize = 100;
+const MAX_UNMAPPED_WAREHOUSE_NAMES: usize = 100;
 
 /// What a reader has seen so far.
 #[derive(Debug, Default)]
@@ -29,7 +29,7 @@ pub(crate) struct ReadSummary {
 #[derive(Debug)]
 pub(crate) struct RowReader<'a> {
     file: &'a StockFile,
-    table: Table,
+    table: TextRowReader,
     pub(crate) seen: ReadSummary,
 }
 
@@ -39,7 +39,7 @@ impl<'a> RowReader<'a> {
     pub(crate) fn new(file: &'a StockFile) -> Result<Self, FileError> {
         Ok(Self {
             file,
-            table: file.table()?,
+            table: file.reader_below_header()?,
             seen: ReadSummary::default(),
         })
     }
@@ -51,8 +51,8 @@ impl<'a> RowReader<'a> {
             // Skip further copies of the header row, which printed lists and concatenated files
             // contain.
             if !cells.is_header() {
-                let entry = cells.entry();
-                self.seen.add(&cells, &entry);
+                let entry = cells.parse_entry();
+                self.seen.note_row(&cells, &entry);
                 return Ok(Some(entry));
             }
         }
@@ -61,14 +61,14 @@ impl<'a> RowReader<'a> {
 }
 
 impl ReadSummary {
-    fn add(&mut self, cells: &RowCells<'_>, entry: &RowEntry<Row>) {
+    fn note_row(&mut self, cells: &RowCells<'_>, entry: &RowEntry<Row>) {
         self.sum.add(cells.readable_quantity());
         if let Some(name) = &entry.name {
             self.warehouses.insert(name.warehouse_id);
         } else if let Some(warehouse) = cells.unnumbered_warehouse() {
             let name = warehouse.to_lowercase();
             let is_same = |known: &String| known.to_lowercase() == name;
-            let has_room = self.unnumbered.len() < MAX_UNNUMBERED_WAREHOUSES;
+            let has_room = self.unnumbered.len() < MAX_UNMAPPED_WAREHOUSE_NAMES;
             if entry.content.is_err() && has_room && !self.unnumbered.iter().any(is_same) {
                 self.unnumbered.push(warehouse.to_owned());
             }

@@ -2,11 +2,11 @@
 
 use std::fmt::{self, Display};
 
-use super::columns::{Columns, Role};
+use super::columns::{ColumnRole, Columns};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::{Sku, WithSku};
-use crate::files::error::Problem;
+use crate::files::error::RowProblem;
 use crate::files::quoting::quoted;
 
 /// A row below the header.
@@ -14,28 +14,31 @@ use crate::files::quoting::quoted;
 pub(crate) struct RowEntry<T> {
     pub(crate) line: u64,
     /// `None` for a row without a quantity. The error is for an invalid row.
-    pub(crate) content: Result<Option<T>, Problem>,
+    pub(crate) content: Result<Option<T>, RowProblem>,
     /// The record that the row refers to, even if the row is invalid or has no quantity.
     pub(crate) name: Option<RecordName>,
     /// For an invalid row of a delivery that has no `name`: the variants that it may name, in any
     /// warehouse.
     pub(crate) guesses: Vec<RecordName>,
     pub(crate) cells_hash: u64,
-    pub(crate) warnings: Vec<Problem>,
+    pub(crate) warnings: Vec<RowProblem>,
 }
 
 impl<T> RowEntry<T> {
-    pub(crate) fn row(&self) -> Option<&T> {
+    pub(crate) fn valid_row(&self) -> Option<&T> {
         self.content.as_ref().ok()?.as_ref()
     }
 
     /// Returns the row's name, or the guessed names if it has none.
-    pub(crate) fn names(&self) -> impl Iterator<Item = &RecordName> {
+    pub(crate) fn name_or_guesses(&self) -> impl Iterator<Item = &RecordName> {
         self.name.iter().chain(&self.guesses)
     }
 
     /// Converts or rejects the content of a valid row.
-    pub(crate) fn and_then<U>(self, convert: impl FnOnce(T) -> Result<U, Problem>) -> RowEntry<U> {
+    pub(crate) fn and_then<U>(
+        self,
+        convert: impl FnOnce(T) -> Result<U, RowProblem>,
+    ) -> RowEntry<U> {
         RowEntry {
             line: self.line,
             content: self.content.and_then(|row| row.map(convert).transpose()),
@@ -82,27 +85,32 @@ impl Row {
     }
 
     /// Makes a message about the value that has this role.
-    pub(crate) fn problem(&self, columns: &Columns, role: Role, cause: impl Display) -> Problem {
+    pub(crate) fn problem_in_column(
+        &self,
+        columns: &Columns,
+        role: ColumnRole,
+        cause: impl Display,
+    ) -> RowProblem {
         let units = |units: Quantity| units.get().to_string();
         let value = match role {
-            Role::Sku => self.name.sku.as_ref().map(Sku::to_string),
-            Role::VariantId => self.name.variant_id.as_ref().map(Id::to_string),
-            Role::Warehouse => Some(self.name.warehouse_id.to_string()),
-            Role::ProductId => self.product_id.as_ref().map(Id::to_string),
-            Role::Quantity => self.quantity.map(units),
-            Role::Expected => self.expected.map(units),
+            ColumnRole::Sku => self.name.sku.as_ref().map(Sku::to_string),
+            ColumnRole::VariantId => self.name.variant_id.as_ref().map(Id::to_string),
+            ColumnRole::Warehouse => Some(self.name.warehouse_id.to_string()),
+            ColumnRole::ProductId => self.product_id.as_ref().map(Id::to_string),
+            ColumnRole::Quantity => self.quantity.map(units),
+            ColumnRole::Expected => self.expected.map(units),
         };
         let value = value.unwrap_or_default();
-        columns.problem(self.line, columns.position(role), value, cause)
+        columns.cell_problem(self.line, columns.position(role), value, cause)
     }
 }
 
 impl RecordName {
     /// The column that names the variant.
-    pub(crate) fn role(&self) -> Role {
+    pub(crate) fn identifying_role(&self) -> ColumnRole {
         match self.sku {
-            Some(_) => Role::Sku,
-            None => Role::VariantId,
+            Some(_) => ColumnRole::Sku,
+            None => ColumnRole::VariantId,
         }
     }
 

@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
 
-use super::columns::{Columns, Role};
+use super::columns::{ColumnRole, Columns};
 use super::number::{NO_QUANTITY_WORDS, is_one_of, leading_units};
 use super::options::Options;
 use super::sku_cell::unescape_sku;
@@ -16,22 +16,22 @@ use crate::files::quoting::quoted;
 /// Looks for an unread column that may hold the delivered units, which makes the chosen quantity
 /// ambiguous. A column with only text, such as dates or `yes`, does not count. An empty column
 /// does, because it can mean that nothing has arrived.
-pub(super) struct ArrivalSearch<'a> {
+pub(super) struct DeliveredColumnSearch<'a> {
     columns: &'a Columns,
-    candidates: Vec<ArrivalCandidate>,
+    candidates: Vec<DeliveredColumnCandidate>,
 }
 
-struct ArrivalCandidate {
+struct DeliveredColumnCandidate {
     position: usize,
     has_number: bool,
     has_text: bool,
 }
 
-impl<'a> ArrivalSearch<'a> {
+impl<'a> DeliveredColumnSearch<'a> {
     pub(super) fn new(columns: &'a Columns, options: &Options) -> Self {
-        let positions = columns.arrival_columns().into_iter();
-        let positions = positions.filter(|_| options.guesses_delivery_column());
-        let candidate = |position| ArrivalCandidate {
+        let positions = columns.delivered_units_columns().into_iter();
+        let positions = positions.filter(|_| options.guesses_delivery_quantity_column());
+        let candidate = |position| DeliveredColumnCandidate {
             position,
             has_number: false,
             has_text: false,
@@ -42,7 +42,7 @@ impl<'a> ArrivalSearch<'a> {
         }
     }
 
-    pub(super) fn add(&mut self, cells: &[&str]) {
+    pub(super) fn inspect_row(&mut self, cells: &[&str]) {
         for candidate in &mut self.candidates {
             let cell = cells.get(candidate.position).copied().unwrap_or_default();
             candidate.has_number |= leading_units(cell).is_some();
@@ -51,21 +51,22 @@ impl<'a> ArrivalSearch<'a> {
     }
 
     /// Returns an error message if the quantity column is ambiguous.
-    pub(super) fn into_ambiguity(self) -> Option<String> {
+    pub(super) fn into_ambiguity_error(self) -> Option<String> {
         let mut candidates = self.candidates.iter();
         let position = candidates
             .find(|candidate| candidate.has_number || !candidate.has_text)?
             .position;
         let headers = self.columns.headers();
-        let guessed = self.columns.position(Role::Quantity)?;
+        let guessed = self.columns.position(ColumnRole::Quantity)?;
         let quantity = quoted(&headers[guessed]);
         Some(format!(
             "{quantity} would be added to the stock, but {} may show the delivered units: {}. If \
              {quantity} shows the delivered units, rather than a stock level or the ordered \
              quantity, use {}",
             quoted(&headers[position]),
-            self.columns.advice_for_arrival(position),
-            self.columns.flag_or_placeholder(Role::Quantity, guessed)
+            self.columns.advice_for_delivered_units(position),
+            self.columns
+                .flag_or_placeholder(ColumnRole::Quantity, guessed)
         ))
     }
 }
@@ -73,24 +74,24 @@ impl<'a> ArrivalSearch<'a> {
 /// An unread column that lists several locations. A file with a single location does not need a
 /// warehouse column.
 #[derive(Debug)]
-pub(super) struct UnreadLocations {
+pub(super) struct UnreadLocationColumn {
     pub(super) position: usize,
     /// The first two distinct locations in the column.
     examples: Vec<String>,
 }
 
 /// Looks for columns that list several locations but are not read as the warehouse.
-pub(super) struct LocationSearch<'a> {
+pub(super) struct LocationColumnSearch<'a> {
     columns: &'a Columns,
-    candidates: Vec<UnreadLocations>,
+    candidates: Vec<UnreadLocationColumn>,
 }
 
-impl<'a> LocationSearch<'a> {
+impl<'a> LocationColumnSearch<'a> {
     pub(super) fn new(columns: &'a Columns) -> Self {
         let candidates = columns
             .unread_locations
             .iter()
-            .map(|&position| UnreadLocations {
+            .map(|&position| UnreadLocationColumn {
                 position,
                 examples: Vec::new(),
             });
@@ -100,17 +101,17 @@ impl<'a> LocationSearch<'a> {
         }
     }
 
-    pub(super) fn add(&mut self, cells: &[&str]) {
+    pub(super) fn inspect_row(&mut self, cells: &[&str]) {
         if cells == self.columns.headers() {
             return;
         }
-        for UnreadLocations { position, examples } in &mut self.candidates {
+        for UnreadLocationColumn { position, examples } in &mut self.candidates {
             let location = cells.get(*position).copied().unwrap_or_default();
             let differs = |known: &String| {
                 known != location && known.to_lowercase() != location.to_lowercase()
             };
             if examples.len() < 2
-                && self.columns.is_location(*position, location)
+                && self.columns.cell_names_location(*position, location)
                 && examples.iter().all(differs)
             {
                 examples.push(location.to_owned());
@@ -118,13 +119,13 @@ impl<'a> LocationSearch<'a> {
         }
     }
 
-    pub(super) fn into_found(mut self) -> Vec<UnreadLocations> {
+    pub(super) fn into_found(mut self) -> Vec<UnreadLocationColumn> {
         self.candidates.retain(|column| column.examples.len() > 1);
         self.candidates
     }
 }
 
-impl UnreadLocations {
+impl UnreadLocationColumn {
     pub(super) fn warning(&self, columns: &Columns) -> String {
         let examples = Vec::from_iter(self.examples.iter().map(|location| quoted(location)));
         format!(
@@ -132,36 +133,37 @@ impl UnreadLocations {
              Read it with {}, or ignore it with --column warehouse=",
             quoted(&columns.headers()[self.position]),
             examples.join(" and "),
-            columns.flag_or_placeholder(Role::Warehouse, self.position)
+            columns.flag_or_placeholder(ColumnRole::Warehouse, self.position)
         )
     }
 }
 
 /// Looks for a column that could identify the items if no row has a SKU. Every row with a quantity
 /// must have a valid, unique value in that column.
-pub(super) struct NameSearch<'a> {
+pub(super) struct IdentifierColumnSearch<'a> {
     columns: &'a Columns,
     has_named_row: bool,
-    candidates: Vec<NameCandidate>,
+    candidates: Vec<IdentifierColumnCandidate>,
     hasher: RandomState,
 }
 
-struct NameCandidate {
-    role: Role,
+struct IdentifierColumnCandidate {
+    role: ColumnRole,
     position: usize,
     /// The hash of each value so far, with its warehouse.
     seen: HashSet<u64>,
 }
 
-impl<'a> NameSearch<'a> {
+impl<'a> IdentifierColumnSearch<'a> {
     pub(super) fn new(columns: &'a Columns) -> Self {
-        let candidates = columns
-            .identifier_columns()
-            .map(|(role, position)| NameCandidate {
-                role,
-                position,
-                seen: HashSet::new(),
-            });
+        let candidates =
+            columns
+                .identifier_columns()
+                .map(|(role, position)| IdentifierColumnCandidate {
+                    role,
+                    position,
+                    seen: HashSet::new(),
+                });
         Self {
             columns,
             has_named_row: false,
@@ -171,21 +173,22 @@ impl<'a> NameSearch<'a> {
     }
 
     /// Drops the candidates that this row rules out.
-    pub(super) fn add(&mut self, cells: &[&str]) {
+    pub(super) fn inspect_row(&mut self, cells: &[&str]) {
         let at = |position: usize| cells.get(position).copied().unwrap_or_default();
         let cell = |role| self.columns.position(role).map_or("", at);
         let lacks = |role| is_one_of(cell(role), &NO_QUANTITY_WORDS);
-        if self.has_named_row || (lacks(Role::Quantity) && lacks(Role::Expected)) {
+        if self.has_named_row || (lacks(ColumnRole::Quantity) && lacks(ColumnRole::Expected)) {
             return;
         }
-        if cells == self.columns.headers() || sums::is_totals_label(cell(Role::Sku)) {
+        if cells == self.columns.headers() || sums::is_totals_label(cell(ColumnRole::Sku)) {
             return;
         }
-        self.has_named_row = !cell(Role::Sku).is_empty() || !cell(Role::VariantId).is_empty();
+        self.has_named_row =
+            !cell(ColumnRole::Sku).is_empty() || !cell(ColumnRole::VariantId).is_empty();
         self.candidates.retain_mut(|candidate| {
             let name = at(candidate.position);
-            let record = self.hasher.hash_one((name, cell(Role::Warehouse)));
-            is_valid_name(name, candidate.role) && candidate.seen.insert(record)
+            let record = self.hasher.hash_one((name, cell(ColumnRole::Warehouse)));
+            is_valid_identifier(name, candidate.role) && candidate.seen.insert(record)
         });
     }
 
@@ -195,8 +198,10 @@ impl<'a> NameSearch<'a> {
             return "give the item a SKU, or skip such rows with --skip-invalid".into();
         }
         let advice = "no row has one, so fill in a SKU for each item";
-        let flag =
-            |candidate: &NameCandidate| self.columns.flag(candidate.role, candidate.position);
+        let flag = |candidate: &IdentifierColumnCandidate| {
+            self.columns
+                .flag_to_assign_role(candidate.role, candidate.position)
+        };
         match self.candidates.iter().find_map(flag) {
             Some(flag) => format!("{advice}, or identify the items with {flag}"),
             None => advice.into(),
@@ -204,9 +209,9 @@ impl<'a> NameSearch<'a> {
     }
 }
 
-fn is_valid_name(name: &str, role: Role) -> bool {
+fn is_valid_identifier(name: &str, role: ColumnRole) -> bool {
     match role {
-        Role::VariantId => name.parse().is_ok_and(|number| Id::new(number).is_ok()),
+        ColumnRole::VariantId => name.parse().is_ok_and(|number| Id::new(number).is_ok()),
         _ => unescape_sku(name).is_ok_and(|sku| Sku::new(sku).is_ok()),
     }
 }

@@ -27,7 +27,7 @@ pub(super) const SKU_LIST_ERROR: &str = "the cell looks like a list of SKUs that
 
 /// Formats a SKU as a CSV cell, escaping and quoting it if necessary.
 pub(crate) fn escape_sku(sku: &str) -> Cow<'_, str> {
-    let needs_escape = is_escapable(sku) && !is_digits(sku);
+    let needs_escape = is_leading_apostrophe_an_escape(sku) && !is_digits(sku);
     let mark = if needs_escape { "'" } else { "" };
     // Quote a SKU with a semicolon too. A spreadsheet may split the cell there, and run the rest as
     // a formula.
@@ -42,11 +42,13 @@ pub(crate) fn escape_sku(sku: &str) -> Cow<'_, str> {
 
 /// Reads the SKU from a cell. The error explains why the cell is probably not a SKU.
 pub(super) fn unescape_sku(cell: &str) -> Result<&str, String> {
-    let escaped = cell.strip_prefix('\'').filter(|text| is_escapable(text));
+    let escaped = cell
+        .strip_prefix('\'')
+        .filter(|text| is_leading_apostrophe_an_escape(text));
     if let Some(sku) = escaped.or_else(|| formula_text(cell)) {
         return Ok(sku);
     }
-    match spreadsheet_artifact(cell) {
+    match describe_spreadsheet_artifact(cell) {
         None => Ok(cell),
         Some(cause) => Err(format!(
             "{cause}. If it is a SKU, put an apostrophe before it"
@@ -56,12 +58,14 @@ pub(super) fn unescape_sku(cell: &str) -> Result<&str, String> {
 
 /// Whether an apostrophe in front of this text is an escape rather than part of the SKU. Digits
 /// qualify because Shopify escapes them.
-fn is_escapable(text: &str) -> bool {
+fn is_leading_apostrophe_an_escape(text: &str) -> bool {
     let text = text.trim_start_matches('\'');
-    text.starts_with(UNSAFE_FIRST_CHARS) || is_digits(text) || spreadsheet_artifact(text).is_some()
+    text.starts_with(UNSAFE_FIRST_CHARS)
+        || is_digits(text)
+        || describe_spreadsheet_artifact(text).is_some()
 }
 
-fn spreadsheet_artifact(text: &str) -> Option<&'static str> {
+fn describe_spreadsheet_artifact(text: &str) -> Option<&'static str> {
     if is_scientific(text) {
         Some("a spreadsheet has rounded this number; format the column as text, and enter it again")
     } else if FORMULA_ERRORS.contains(&text) {

@@ -27,7 +27,7 @@ const NON_CSV_SIGNATURES: [(&[u8], &str); 9] = [
 
 /// A file that can be read several times, by one reader at a time.
 #[derive(Debug)]
-pub(crate) struct Source {
+pub(crate) struct RereadableFile {
     file: File,
     length: u64,
     encoding: &'static Encoding,
@@ -36,19 +36,19 @@ pub(crate) struct Source {
 /// The text of a file as UTF-8. If the file is in UTF-8, its bytes are passed on unchecked.
 pub(super) type Utf8Reader = DecodeReaderBytes<File, Vec<u8>>;
 
-impl Source {
+impl RereadableFile {
     /// Opens a file. `named` is its encoding, unless it has a byte order mark.
     pub(crate) fn open(path: &Path, named: Option<&'static Encoding>) -> Result<Self, FileError> {
         let file = File::open(path)?;
         if file.metadata()?.is_file() {
             Self::new(file, named)
         } else {
-            Self::copy_of(file, named)
+            Self::copy_to_temp_file(file, named)
         }
     }
 
     /// Copies a stream into a temporary file, because a stream can be read only once.
-    pub(crate) fn copy_of(
+    pub(crate) fn copy_to_temp_file(
         mut stream: impl Read,
         named: Option<&'static Encoding>,
     ) -> Result<Self, FileError> {
@@ -86,7 +86,7 @@ impl Source {
     }
 
     /// Starts a reader at the first byte.
-    pub(super) fn text(&self) -> io::Result<Utf8Reader> {
+    pub(super) fn utf8_reader_from_start(&self) -> io::Result<Utf8Reader> {
         let mut file = self.file.try_clone()?;
         file.rewind()?;
         Ok(DecodeReaderBytesBuilder::new()

@@ -30,7 +30,7 @@ pub(super) enum SplitError {
 
 /// Collects the cells of one row.
 #[derive(Debug)]
-pub(super) struct Splitter {
+pub(super) struct RowSplitter {
     delimiter: char,
     style: QuoteStyle,
     /// The cells so far, including any padding inside their quotes.
@@ -39,7 +39,7 @@ pub(super) struct Splitter {
     open: Option<String>,
 }
 
-impl Splitter {
+impl RowSplitter {
     pub(super) fn new(delimiter: char, style: QuoteStyle) -> Self {
         Self {
             delimiter,
@@ -51,7 +51,7 @@ impl Splitter {
 
     /// Adds the cells of a line. This never fails with [`QuoteStyle::Mixed`] and
     /// [`QuoteStyle::Text`].
-    pub(super) fn add(&mut self, line: &str) -> Result<(), SplitError> {
+    pub(super) fn add_line(&mut self, line: &str) -> Result<(), SplitError> {
         let mut rest = self.take_cell(line)?;
         while let Some(next) = rest.strip_prefix(self.delimiter) {
             rest = self.take_cell(next)?;
@@ -69,7 +69,7 @@ impl Splitter {
         };
         let start = self.open.take().unwrap_or_default();
         let joined = |more: &str| start + more.replace("\"\"", "\"").as_str();
-        match self.closing_quote(inside) {
+        match self.find_closing_quote(inside) {
             Ok(quote) => {
                 self.cells.push(joined(&inside[..quote]));
                 Ok(self.unpadded(&inside[quote + 1..]))
@@ -89,7 +89,7 @@ impl Splitter {
     }
 
     /// The position of the quote that closes a cell, in the text after the opening one.
-    fn closing_quote(&self, inside: &str) -> Result<usize, SplitError> {
+    fn find_closing_quote(&self, inside: &str) -> Result<usize, SplitError> {
         let mut bytes = inside.bytes().enumerate().peekable();
         while let Some((position, byte)) = bytes.next() {
             if byte == b'\\' && self.style == QuoteStyle::Backslash {

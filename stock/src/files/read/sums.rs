@@ -53,7 +53,7 @@ impl RunningTotal {
     }
 
     /// Whether this quantity is the sum of at least two rows.
-    pub(super) fn equals(self, quantity: Option<Quantity>) -> bool {
+    pub(super) fn matches_sum_of_several_rows(self, quantity: Option<Quantity>) -> bool {
         self.rows > 1 && quantity.map(Quantity::get) == Some(self.units)
     }
 }
@@ -80,5 +80,5 @@ pub(super) fn is_unnamed_totals_row(
 ) -> bool {
     let is_no_title = |cell: &&str| has_total_word(cell) || !cell.contains(char::is_alphabetic);
     cells.iter().any(|cell| is_totals_label(cell))
-        || (above.equals(quantity) && cells.iter().all(is_no_title))
+        || (above.matches_sum_of_several_rows(quantity) && cells.iter().all(is_no_title))
 }

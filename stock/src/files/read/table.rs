@@ -3,20 +3,20 @@
 //! Each row is first read as CSV. If that fails or gives the wrong number of cells, the other
 //! quoting styles are tried, and the result is checked against the header.
 
-use super::columns::{Columns, Role};
+use super::columns::{ColumnRole, Columns};
 use super::lines::{LineReader, MAX_ROW_BYTES};
 use super::number::may_be_units;
 use super::options::Quotes;
-use super::source::Source;
-use super::split::{QuoteStyle, SplitError, Splitter};
+use super::source::RereadableFile;
+use super::split::{QuoteStyle, RowSplitter, SplitError};
 use crate::files::error::FileError;
 
 /// How many lines a row with non-CSV quoting may span.
-const MAX_REPAIRED_LINES: usize = 500;
+const MAX_LINES_PER_REPAIRED_ROW: usize = 500;
 
 /// Reads rows of text cells, skipping blank rows.
 #[derive(Debug)]
-pub(super) struct Table {
+pub(super) struct TextRowReader {
     lines: LineReader,
     delimiter: char,
     quotes: Option<Quotes>,
@@ -70,9 +70,9 @@ impl TextRow {
     }
 }
 
-impl Table {
+impl TextRowReader {
     pub(super) fn new(
-        source: &Source,
+        source: &RereadableFile,
         delimiter: char,
         quotes: Option<Quotes>,
     ) -> Result<Self, FileError> {
@@ -90,7 +90,7 @@ impl Table {
     ) -> Result<Option<TextRow>, FileError> {
         while let Some(line) = self.lines.peek(0)? {
             let row = if self.quotes == Some(Quotes::Text) || !line.contains('"') {
-                self.read_single_line(0, QuoteStyle::Text)?
+                self.peek_line_as_row(0, QuoteStyle::Text)?
             } else {
                 self.read_quoted_row(columns)?
             };
@@ -106,7 +106,7 @@ impl Table {
         let mut row = match self.read_in_style(QuoteStyle::Csv, usize::MAX)? {
             Some(row) => row,
             None => self
-                .read_single_line(0, QuoteStyle::Mixed)?
+                .peek_line_as_row(0, QuoteStyle::Mixed)?
                 .with_issue(Some(QuoteIssue::Broken)),
         };
         let Some(columns) = columns else {
@@ -121,7 +121,7 @@ impl Table {
             // whole rows. Programs that write tabs often quote nothing, and real cells hardly ever
             // contain a tab.
             Some(QuoteIssue::HoldsRows) if self.delimiter == '\t' => true,
-            _ => !columns.can_read(row.cells.len()),
+            _ => !columns.accepts_cell_count(row.cells.len()),
         };
         if is_misread && let Some(repaired) = self.read_repaired_row(columns)? {
             return Ok(repaired.with_issue(Some(QuoteIssue::Repaired)));
@@ -136,14 +136,14 @@ impl Table {
         style: QuoteStyle,
         max_lines: usize,
     ) -> Result<Option<TextRow>, FileError> {
-        let mut splitter = Splitter::new(self.delimiter, style);
+        let mut splitter = RowSplitter::new(self.delimiter, style);
         let mut length = 0;
         for distance in 0..max_lines {
             let Some(line) = self.lines.peek(distance)? else {
                 break;
             };
             length += line.len() + 1;
-            match splitter.add(line) {
+            match splitter.add_line(line) {
                 Ok(()) => return Ok(Some(self.finish_row(splitter, distance + 1))),
                 Err(SplitError::Open) if length < MAX_ROW_BYTES => {}
                 Err(_) => break,
@@ -153,20 +153,20 @@ impl Table {
     }
 
     /// Reads a line as a row of its own, in a style that cannot fail.
-    fn read_single_line(
+    fn peek_line_as_row(
         &mut self,
         distance: usize,
         style: QuoteStyle,
     ) -> Result<TextRow, FileError> {
-        let mut splitter = Splitter::new(self.delimiter, style);
-        let ended = splitter.add(self.lines.peek(distance)?.unwrap_or_default());
+        let mut splitter = RowSplitter::new(self.delimiter, style);
+        let ended = splitter.add_line(self.lines.peek(distance)?.unwrap_or_default());
         debug_assert_eq!(ended, Ok(()));
         Ok(self.finish_row(splitter, 1))
     }
 
-    fn finish_row(&self, splitter: Splitter, lines: usize) -> TextRow {
+    fn finish_row(&self, splitter: RowSplitter, lines: usize) -> TextRow {
         TextRow {
-            line: self.lines.number(),
+            line: self.lines.next_line_number(),
             lines,
             cells: splitter.cells,
             quote_issue: None,
@@ -176,7 +176,7 @@ impl Table {
     /// Tries to read the next row in the non-CSV styles. All styles that fit the header must agree
     /// on the imported values, and none of those values may contain a quote.
     fn read_repaired_row(&mut self, columns: &Columns) -> Result<Option<TextRow>, FileError> {
-        let max_lines = self.max_row_lines(columns)?;
+        let max_lines = self.max_lines_of_next_row(columns)?;
         let mut fitting = Vec::new();
         for style in [
             QuoteStyle::Backslash,
@@ -184,32 +184,32 @@ impl Table {
             QuoteStyle::Mixed,
         ] {
             let row = self.read_in_style(style, max_lines)?;
-            fitting.extend(row.filter(|row| columns.is_complete(row.cells.len())));
+            fitting.extend(row.filter(|row| columns.is_expected_cell_count(row.cells.len())));
         }
         let is_sure = |position: usize| {
             let mut values = fitting.iter().map(|row| row.cell(position));
             let first = values.next().unwrap_or_default();
             !first.contains('"') && values.all(|value| value == first)
         };
-        let is_sure = columns.read_positions().all(is_sure);
+        let is_sure = columns.positions_in_use().all(is_sure);
         Ok(fitting.into_iter().next().filter(|_| is_sure))
     }
 
     /// Limits how many lines the next row can span: it must end before the second line that is a
     /// complete row by itself.
-    fn max_row_lines(&mut self, columns: &Columns) -> Result<usize, FileError> {
+    fn max_lines_of_next_row(&mut self, columns: &Columns) -> Result<usize, FileError> {
         let mut complete = 0;
-        for distance in 0..MAX_REPAIRED_LINES {
+        for distance in 0..MAX_LINES_PER_REPAIRED_ROW {
             let cells = self
-                .read_single_line(distance, QuoteStyle::Mixed)?
+                .peek_line_as_row(distance, QuoteStyle::Mixed)?
                 .cells
                 .len();
-            complete += usize::from(columns.is_complete(cells));
+            complete += usize::from(columns.is_expected_cell_count(cells));
             if complete == 2 || self.lines.peek(distance)?.is_none() {
                 return Ok(distance);
             }
         }
-        Ok(MAX_REPAIRED_LINES)
+        Ok(MAX_LINES_PER_REPAIRED_ROW)
     }
 
     /// Detects rows that were accidentally joined into one cell, because one item's title starts
@@ -219,7 +219,7 @@ impl Table {
         row: &TextRow,
         columns: &Columns,
     ) -> Result<Option<QuoteIssue>, FileError> {
-        let needed = columns.needed_cells();
+        let needed = columns.min_cells_per_row();
         let has_room_for_a_row =
             |cell: &String| cell.contains('\n') && cell.split(self.delimiter).count() >= needed;
         let Some(position) = row.cells.iter().position(has_room_for_a_row) else {
@@ -227,7 +227,7 @@ impl Table {
         };
         let mut lines = Vec::new();
         for distance in 0..row.lines {
-            lines.push(self.read_single_line(distance, QuoteStyle::Mixed)?);
+            lines.push(self.peek_line_as_row(distance, QuoteStyle::Mixed)?);
         }
         let starts_like_a_row = lines[0].cells.len() >= needed;
         lines.retain(TextRow::has_text);
@@ -249,16 +249,16 @@ impl Table {
 }
 
 fn quantity_cell<'a>(line: &'a TextRow, columns: &Columns) -> &'a str {
-    let position = columns.position(Role::Quantity);
+    let position = columns.position(ColumnRole::Quantity);
     position.map_or("", |position| line.cell(position))
 }
 
 fn looks_like_row(line: &TextRow, columns: &Columns) -> bool {
     let quantity = quantity_cell(line, columns);
     let has_its_cells = if quantity.is_empty() {
-        columns.is_complete(line.cells.len())
+        columns.is_expected_cell_count(line.cells.len())
     } else {
-        columns.can_read(line.cells.len())
+        columns.accepts_cell_count(line.cells.len())
     };
     has_its_cells && may_be_units(quantity)
 }

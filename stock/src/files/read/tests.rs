@@ -6,8 +6,8 @@ use super::file::StockFile;
 use super::options::Options;
 use super::reader::RowReader;
 use super::rows::Row;
-use super::source::Source;
-use super::table::Table;
+use super::source::RereadableFile;
+use super::table::TextRowReader;
 
 const FIXTURES: [(&str, &str); 6] = [
     ("export", include_str!("../../../tests/fixtures/export.csv")),
@@ -50,7 +50,7 @@ fn read_as(
         warehouse: warehouses,
         ..Options::default()
     };
-    let source = Source::copy_of(bytes, encoding);
+    let source = RereadableFile::copy_to_temp_file(bytes, encoding);
     let file = source.and_then(|source| StockFile::new(source, &options));
     let file = file.map_err(|error| error.to_string())?;
     let (mut reader, mut rows) = (RowReader::new(&file).unwrap(), Vec::new());
@@ -82,8 +82,11 @@ fn assert_says(outcome: Result<Vec<Row>, String>, start: &str, cause: &str) {
 
 /// Writes a fixture again, with other cells between other delimiters.
 fn saved(fixture: &str, delimiter: &str, cell: impl Fn(&str) -> String) -> String {
-    let source = Source::copy_of(fixture.as_bytes(), None).unwrap();
-    let (mut table, mut text) = (Table::new(&source, ',', None).unwrap(), String::new());
+    let source = RereadableFile::copy_to_temp_file(fixture.as_bytes(), None).unwrap();
+    let (mut table, mut text) = (
+        TextRowReader::new(&source, ',', None).unwrap(),
+        String::new(),
+    );
     while let Some(row) = table.next_row(None).unwrap() {
         let cells: Vec<_> = row.cells().into_iter().map(&cell).collect();
         text += &(cells.join(delimiter) + "\n");

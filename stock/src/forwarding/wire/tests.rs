@@ -66,7 +66,7 @@ fn requests_are_stored_in_the_pinned_format_and_their_retries_are_recognized() {
     for is_retry in [false, true] {
         for request in &requests {
             let id = &request.request_id;
-            let done = work.decide(request);
+            let done = work.apply_or_replay(request);
             let done = done.unwrap_or_else(|rejected| panic!("{id}: {rejected:?}"));
             assert_eq!(done.replayed, is_retry, "{id}");
         }

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
-use super::new_record::CheckedLine;
+use super::new_record::CheckedNewRecord;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::sku::Sku;
 use crate::inventory::error::{Error, ErrorKind};
@@ -20,7 +20,7 @@ pub(super) struct Bindings {
 impl Bindings {
     /// Reads the bindings from the database, never from a cache. Then adds a binding for each line
     /// that names both a SKU and a variant.
-    pub(super) async fn read(store: &Store, lines: &[CheckedLine]) -> Result<Self, Error> {
+    pub(super) async fn read(store: &Store, lines: &[CheckedNewRecord]) -> Result<Self, Error> {
         let with_sku = || lines.iter().filter(|line| line.sku.is_some());
         let mut skus: Vec<_> = with_sku().filter_map(|line| line.sku.clone()).collect();
         // Sort the SKUs, so that the database reads each page of its index only once.
@@ -37,14 +37,14 @@ impl Bindings {
         for (index, line) in lines.iter().enumerate() {
             if let (Some(sku), Some(variant_id)) = (&line.sku, line.variant_id) {
                 let bound = bindings.bind(sku, variant_id);
-                bound.map_err(|error| error.at_index(index))?;
+                bound.map_err(|error| error.at_line_index(index))?;
             }
         }
         Ok(bindings)
     }
 
     /// How many SKUs of these lines have no variant yet.
-    pub(super) fn count_unbound(&self, lines: &[CheckedLine]) -> usize {
+    pub(super) fn count_unbound_skus(&self, lines: &[CheckedNewRecord]) -> usize {
         let skus = lines.iter().filter_map(|line| line.sku.as_ref());
         let unbound = skus.filter(|sku| !self.variants.contains_key(*sku));
         unbound.collect::<HashSet<_>>().len()
@@ -52,9 +52,9 @@ impl Bindings {
 
     /// Returns the record key of each line. A SKU that has no variant yet is bound to the next id
     /// from `free`, which must have enough ids for all of them.
-    pub(super) fn assign_keys(
+    pub(super) fn assign_record_keys(
         &mut self,
-        lines: &[CheckedLine],
+        lines: &[CheckedNewRecord],
         free: Range<u64>,
     ) -> Result<Vec<StockKey>, Error> {
         let mut next = free.start;

@@ -57,11 +57,11 @@ impl NewRecord {
         self
     }
 
-    fn check(&self) -> Result<CheckedLine, Error> {
+    fn check(&self) -> Result<CheckedNewRecord, Error> {
         if self.sku.is_none() && self.variant_id.is_none() {
             return Err(Error::invalid("a record needs `sku` or `variant_id`"));
         }
-        Ok(CheckedLine {
+        Ok(CheckedNewRecord {
             sku: self.sku.as_deref().map(Sku::new).transpose()?,
             variant_id: self.variant_id.map(Id::new).transpose()?,
             warehouse_id: Id::new(self.warehouse_id)?,
@@ -78,7 +78,7 @@ impl<N: Into<RecordName>> From<(N, u64)> for NewRecord {
 }
 
 /// A checked [`NewRecord`].
-pub(super) struct CheckedLine {
+pub(super) struct CheckedNewRecord {
     pub(super) sku: Option<Sku>,
     pub(super) variant_id: Option<Id>,
     pub(super) warehouse_id: Id,
@@ -87,9 +87,9 @@ pub(super) struct CheckedLine {
 }
 
 /// Checks everything that does not depend on the database.
-pub(super) fn check_all(records: &[NewRecord]) -> Result<Vec<CheckedLine>, Error> {
+pub(super) fn check_all(records: &[NewRecord]) -> Result<Vec<CheckedNewRecord>, Error> {
     let lines = records.iter().enumerate();
     lines
-        .map(|(index, record)| record.check().map_err(|error| error.at_index(index)))
+        .map(|(index, record)| record.check().map_err(|error| error.at_line_index(index)))
         .collect()
 }

@@ -54,14 +54,14 @@ pub(super) async fn migrate_to_database(
         "moving the journal of an earlier release from Redis to the database"
     );
     stop_legacy_sales(redis).await?;
-    write_journal(redis, store).await?;
+    drain_journal_into_database(redis, store).await?;
     report_diverged_records(redis).await?;
     let generation: Option<i64> = redis
         .query(cmd("HGET").arg(resident_key("state")).arg("generation"))
         .await?;
     let generation = generation.unwrap_or(0);
     for number in [generation, generation - 1] {
-        move_request_ids(redis, &resident_key(&format!("requests:{number}"))).await?;
+        migrate_legacy_request_ids(redis, &resident_key(&format!("requests:{number}"))).await?;
     }
     let rest = ["records", "state"].map(resident_key);
     redis.query(cmd("UNLINK").arg(&rest)).await
@@ -90,7 +90,10 @@ async fn stop_legacy_sales(redis: &ResidentRedis) -> Result<(), RepositoryError>
     Ok(())
 }
 
-async fn write_journal(redis: &ResidentRedis, store: &Store) -> Result<(), RepositoryError> {
+async fn drain_journal_into_database(
+    redis: &ResidentRedis,
+    store: &Store,
+) -> Result<(), RepositoryError> {
     let journal = resident_key("journal");
     loop {
         let (accepted, mut rejections) = read_oldest_entries(redis, &journal).await?;
@@ -102,8 +105,8 @@ async fn write_journal(redis: &ResidentRedis, store: &Store) -> Result<(), Repos
             let of_entry = rejections.entry(request.entry_id.clone()).or_default();
             of_entry.push(request.to_rejected(reason));
         }
-        redis.sync_after_write(&records, &[]).await?;
-        remove_entries(redis, &journal, &rejections).await?;
+        redis.update_rows_and_remove_orders(&records, &[]).await?;
+        remove_entries_and_store_rejections(redis, &journal, &rejections).await?;
     }
 }
 
@@ -130,7 +133,7 @@ async fn report_diverged_records(redis: &ResidentRedis) -> Result<(), Repository
                 let of_entry = rejections.entry(request.entry_id.clone()).or_default();
                 of_entry.push(request.to_rejected(reason.clone()));
             }
-            remove_entries(redis, &kept, &rejections).await?;
+            remove_entries_and_store_rejections(redis, &kept, &rejections).await?;
         }
         // Also add the record itself to the list of rejections that `stock reconcile` shows. The
         // record contradicted the database, so an operator must check it even if Redis has kept
@@ -160,9 +163,9 @@ async fn read_oldest_entries(
     let mut rejections = RejectionsByEntry::new();
     for (entry_id, fields) in redis.query::<Vec<StreamEntry>>(&range).await? {
         let mut rejected = Vec::new();
-        match entry::parse(&entry_id, &fields) {
+        match entry::parse_accepted_requests(&entry_id, &fields) {
             Some(requests) => accepted.extend(requests),
-            None => rejected.push(entry::reject_unreadable(&entry_id, &fields)),
+            None => rejected.push(entry::rejection_for_damaged_entry(&entry_id, &fields)),
         }
         rejections.insert(entry_id, rejected);
         if accepted.len() >= MAX_REQUESTS_PER_TRANSACTION {
@@ -174,7 +177,7 @@ async fn read_oldest_entries(
 
 /// Removes entries from a stream, and adds their rejected requests to the stream of rejected
 /// orders.
-async fn remove_entries(
+async fn remove_entries_and_store_rejections(
     redis: &ResidentRedis,
     stream: &str,
     rejections: &RejectionsByEntry,
@@ -198,7 +201,10 @@ async fn remove_entries(
 
 /// Moves request ids from one of the first release's hashes into the current set, so that a
 /// client's retry gets the original response.
-async fn move_request_ids(redis: &ResidentRedis, hash: &str) -> Result<(), RepositoryError> {
+async fn migrate_legacy_request_ids(
+    redis: &ResidentRedis,
+    hash: &str,
+) -> Result<(), RepositoryError> {
     let mut scan = 0;
     loop {
         let (next, stream_ids): (u64, HashMap<String, String>) = redis

@@ -42,7 +42,7 @@ pub(super) struct PlacedOrder {
 type EncodedChanges = Vec<(u64, u64, u64, Option<String>, Option<u64>)>;
 
 /// Serializes an order's changes for the stream. [`PlacedOrder::parse`] reads them back.
-pub(super) fn encode(request: &Request) -> String {
+pub(super) fn encode_changes(request: &Request) -> String {
     let change = |change: &Change| {
         (
             change.key.variant_id.get(),
@@ -114,7 +114,7 @@ mod tests {
         let share = ("product_stock:resident:7:0 42".into(), "5".into());
         let fields = HashMap::from([
             ("request".into(), id),
-            ("order".into(), encode(&request)),
+            ("order".into(), encode_changes(&request)),
             share,
         ]);
         let stream_id = StreamId::parse("1700000000000-2").unwrap();

@@ -48,7 +48,7 @@ impl Resident {
         // Read Redis before the database, so that the row is at least as new as the copy in Redis.
         // If the row is newer, `levels_at` finds the levels of the copy's version in the record's
         // change log.
-        let (seen, ordered) = self.redis.snapshot(key).await?;
+        let (seen, ordered) = self.redis.read_row_and_stream_units(key).await?;
         let row = self.read_database_row(key).await?;
         let Some(epoch) = row.resident_epoch else {
             return Ok(None);

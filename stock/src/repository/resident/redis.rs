@@ -18,15 +18,15 @@ use redis::{
 };
 use serde_json::{Value as Json, json};
 
-pub(super) use self::row::CachedRow;
-pub(super) use self::take::{NewOrder, RecordShare, TakeResult};
+pub(super) use self::row::RedisRecordState;
+pub(super) use self::take::{NewOrder, TakeResult, UnitsToTake};
 
 use self::connection::Connector;
 use self::row::{RELEASING_RUN_ID, RESIDENCE_FIELDS};
 use super::order::{PlacedOrder, StreamId};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::redis::record::{self, CacheMessage, RECORD_FIELDS, channel_name};
+use crate::redis::record::{self, CacheMessage, RECORD_FIELDS, cache_channel_name};
 use crate::repository::error::RepositoryError;
 
 /// The stream of orders that the database does not have yet.
@@ -53,7 +53,7 @@ pub(super) struct ResidentRedis {
 }
 
 /// An order that can leave the stream, with the reason if the database has rejected it.
-pub(super) type SettledOrder = (StreamId, Option<String>);
+pub(super) type WrittenOrRejectedOrder = (StreamId, Option<String>);
 
 /// A summary of the unwritten orders in the stream.
 #[derive(Debug)]
@@ -93,10 +93,14 @@ impl ResidentRedis {
         &self,
         work: impl AsyncFnOnce(&mut MultiplexedConnection, &str) -> RedisResult<T>,
     ) -> Result<T, RepositoryError> {
-        let mut connection = self.connector.get().await.map_err(unavailable_error)?;
+        let mut connection = self
+            .connector
+            .get_or_connect()
+            .await
+            .map_err(unavailable_error)?;
         let outcome = work(&mut connection.link.commands, &connection.run_id).await;
         outcome.map_err(|error| {
-            connection.report_error(&error);
+            connection.mark_broken_if_needed(&error);
             self.was_full
                 .fetch_or(is_out_of_memory(&error), Ordering::Relaxed);
             unavailable_error(error)
@@ -143,14 +147,17 @@ impl ResidentRedis {
     }
 
     /// Reads the state of a record.
-    pub(super) async fn read_row(&self, key: StockKey) -> Result<CachedRow, RepositoryError> {
+    pub(super) async fn read_record_state(
+        &self,
+        key: StockKey,
+    ) -> Result<RedisRecordState, RepositoryError> {
         let mut command = redis::cmd("HMGET");
         command
             .arg(hash_key(key))
             .arg(&RESIDENCE_FIELDS)
             .arg(&RECORD_FIELDS);
         self.with_connection(async |commands, run_id| {
-            Ok(CachedRow::parse(
+            Ok(RedisRecordState::parse(
                 key,
                 run_id,
                 &command.query_async::<Vec<_>>(commands).await?,
@@ -160,10 +167,10 @@ impl ResidentRedis {
     }
 
     /// Reads the state of a record and the units of its orders in the stream, in one atomic step.
-    pub(super) async fn snapshot(
+    pub(super) async fn read_row_and_stream_units(
         &self,
         key: StockKey,
-    ) -> Result<(CachedRow, u64), RepositoryError> {
+    ) -> Result<(RedisRecordState, u64), RepositoryError> {
         let script = Script::new(include_str!("snapshot.lua"));
         let mut call = script.key(hash_key(key));
         call.key(ORDERS_STREAM_KEY)
@@ -171,7 +178,7 @@ impl ResidentRedis {
             .arg(&RECORD_FIELDS);
         self.with_connection(async |commands, run_id| {
             let (fields, orders): (Vec<_>, Vec<StreamEntry>) = call.invoke_async(commands).await?;
-            let row = CachedRow::parse(key, run_id, &fields);
+            let row = RedisRecordState::parse(key, run_id, &fields);
             let share = format!("{} {}", hash_key(key), row.epoch.unwrap_or_default());
             let units = orders
                 .iter()
@@ -215,7 +222,7 @@ impl ResidentRedis {
     }
 
     /// How many orders the stream contains.
-    pub(super) async fn backlog(&self) -> Result<u64, RepositoryError> {
+    pub(super) async fn pending_order_count(&self) -> Result<u64, RepositoryError> {
         self.query(redis::cmd("XLEN").arg(ORDERS_STREAM_KEY)).await
     }
 
@@ -265,10 +272,10 @@ impl ResidentRedis {
 
     /// Stores `rows` in Redis wherever its copy is older, and removes `orders`, which must be in
     /// stream order, from the stream. Also notifies the instances that cache these records.
-    pub(super) async fn sync_after_write(
+    pub(super) async fn update_rows_and_remove_orders(
         &self,
         rows: &[StockRecord],
-        orders: &[SettledOrder],
+        orders: &[WrittenOrRejectedOrder],
     ) -> Result<(), RepositoryError> {
         let mut rows = rows.to_vec();
         rows.sort_unstable_by_key(|record| (record.key, Reverse(record.version)));
@@ -281,11 +288,12 @@ impl ResidentRedis {
         };
         let hint =
             |record: &StockRecord| CacheMessage::Changed(record.key, record.version).to_string();
-        let reason =
-            |(stream_id, reason): &SettledOrder| Some((stream_id.to_string(), reason.clone()?));
+        let reason = |(stream_id, reason): &WrittenOrRejectedOrder| {
+            Some((stream_id.to_string(), reason.clone()?))
+        };
         let arguments = (
             Json::from_iter(rows.iter().map(row)).to_string(),
-            channel_name(self.connector.db()),
+            cache_channel_name(self.connector.db()),
             Json::from_iter(rows.iter().map(hint)).to_string(),
             json!(HashMap::<_, _>::from_iter(orders.iter().filter_map(reason))).to_string(),
             Vec::from_iter(orders.iter().map(|(stream_id, _)| stream_id.to_string())),
@@ -300,7 +308,7 @@ impl ResidentRedis {
 
     /// Stores a record under a new epoch. Returns false if the epoch in Redis is no longer `seen`,
     /// or if the record is marked for release.
-    pub(super) async fn load_record(
+    pub(super) async fn store_under_new_epoch(
         &self,
         record: &StockRecord,
         epoch: u64,

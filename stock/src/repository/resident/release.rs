@@ -12,14 +12,14 @@ use std::time::Duration;
 
 use super::Resident;
 use super::redis::RELEASE_MARK_TTL_MS;
-use super::residence::{WRITE_BACK_TIMEOUT, warn_if_lost};
+use super::residence::{WRITE_BACK_TIMEOUT, warn_if_redis_lost_record};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
 use crate::store::PageSize;
 
-const MARK_RENEWAL_INTERVAL: Duration = Duration::from_millis(RELEASE_MARK_TTL_MS / 4);
+const RELEASE_MARK_RENEWAL_INTERVAL: Duration = Duration::from_millis(RELEASE_MARK_TTL_MS / 4);
 
 impl Resident {
     /// Ends a record's residence: its orders are written, and every repository may change it again.
@@ -34,7 +34,7 @@ impl Resident {
     /// A dropped future may leave the record closed for two seconds.
     pub async fn release(&self, key: StockKey) -> Result<bool, RepositoryError> {
         let was_resident = self.read_database_row(key).await?.resident_epoch.is_some();
-        self.while_released(&[key], async { Ok::<_, RepositoryError>(()) })
+        self.with_records_moved_to_database(&[key], async { Ok::<_, RepositoryError>(()) })
             .await?;
         Ok(was_resident)
     }
@@ -72,12 +72,12 @@ impl Resident {
         let Some(epoch) = self.read_database_row(key).await?.resident_epoch else {
             return Ok(false);
         };
-        Ok(self.redis.read_row(key).await?.epoch != Some(epoch))
+        Ok(self.redis.read_record_state(key).await?.epoch != Some(epoch))
     }
 
     /// Moves these records back to the database, and runs `work` before a buyer can make any of
     /// them resident again.
-    pub(crate) async fn while_released<T, E: From<RepositoryError>>(
+    pub(crate) async fn with_records_moved_to_database<T, E: From<RepositoryError>>(
         &self,
         keys: &[StockKey],
         work: impl Future<Output = Result<T, E>>,
@@ -96,16 +96,16 @@ impl Resident {
         };
         let outcome = tokio::select! {
             outcome = marked_work => outcome,
-            never = self.renew_marks(keys) => match never {},
+            never = self.keep_renewing_release_marks(keys) => match never {},
         };
         // Ignore a failure to remove the marks, because they expire by themselves.
         let _ = self.redis.remove_release_marks(keys, &ended).await;
         outcome
     }
 
-    async fn renew_marks(&self, keys: &[StockKey]) -> Infallible {
+    async fn keep_renewing_release_marks(&self, keys: &[StockKey]) -> Infallible {
         loop {
-            tokio::time::sleep(MARK_RENEWAL_INTERVAL).await;
+            tokio::time::sleep(RELEASE_MARK_RENEWAL_INTERVAL).await;
             // Ignore a failed renewal. The mark may expire, and an order may move the record back
             // into Redis. That is safe: the database rejects the caller's change to such a record,
             // and the request is retried.
@@ -145,9 +145,9 @@ impl Resident {
                 .wait_until_written(&[], WRITE_BACK_TIMEOUT)
                 .await?;
         }
-        self.set_residence(&rows, None).await?;
+        self.commit_resident_epoch(&rows, None).await?;
         for row in &rows {
-            warn_if_lost(row, in_redis(row));
+            warn_if_redis_lost_record(row, in_redis(row));
         }
         Ok(epochs)
     }

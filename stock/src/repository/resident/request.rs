@@ -4,8 +4,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::redis::{CachedRow, NewOrder, RecordShare, TakeResult};
-use super::request_ids::IdUse;
+use super::redis::{NewOrder, RedisRecordState, TakeResult, UnitsToTake};
+use super::request_ids::RequestIdUsage;
 use super::route::Route;
 use super::{Resident, order};
 use crate::domain::code::Code;
@@ -41,10 +41,12 @@ impl Resident {
                     answer.replayed &= lost_response.is_none();
                     return Ok(answer);
                 }
-                Err(job_error) if is_final_rejection(&job_error.clone().into_error()) => {
+                Err(job_error)
+                    if is_final_rejection(&job_error.clone().into_repository_error()) =>
+                {
                     return Err(job_error);
                 }
-                Err(job_error) => job_error.into_error(),
+                Err(job_error) => job_error.into_repository_error(),
             };
             let is_transient = match &error {
                 RepositoryError::ResidentUnavailable { .. } | RepositoryError::Rejected(_) => true,
@@ -83,14 +85,24 @@ impl Resident {
         match Route::choose(request, self.store()).await? {
             Route::Redis => self.place_order(request).await,
             Route::Database if is_expiry => self.apply_in_database(request).await,
-            Route::Database => self.with_claim(id, self.apply_in_database(request)).await,
-            Route::ReleaseFirst => self.with_claim(id, self.release_and_apply(request)).await,
+            Route::Database => {
+                self.with_request_id_claimed(id, self.apply_in_database(request))
+                    .await
+            }
+            Route::ReleaseFirst => {
+                self.with_request_id_claimed(id, self.move_to_database_and_apply(request))
+                    .await
+            }
             Route::Replay => self.replay_from_log(request).await,
         }
     }
 
     /// Applies a request in the database, while no order can take its id.
-    async fn with_claim(&self, id: &RequestId, work: impl Future<Output = JobResult>) -> JobResult {
+    async fn with_request_id_claimed(
+        &self,
+        id: &RequestId,
+        work: impl Future<Output = JobResult>,
+    ) -> JobResult {
         let claim = loop {
             match self.redis.claim_id(id).await? {
                 Some(claim) => break claim,
@@ -103,7 +115,7 @@ impl Resident {
         let result = work.await;
         let may_be_logged = [Code::OutcomeUnknown, Code::RequestConflict];
         if let Err(job_error) = &result
-            && !may_be_logged.contains(&job_error.clone().into_error().code())
+            && !may_be_logged.contains(&job_error.clone().into_repository_error().code())
         {
             // Ignore a failure to give the id back, because the claim expires by itself.
             let _ = self.redis.unclaim_id(id, claim).await;
@@ -120,12 +132,12 @@ impl Resident {
         if request
             .changes
             .iter()
-            .any(|change| self.residences.was_recently_short(change.key))
+            .any(|change| self.residences.recently_lacked_units(change.key))
         {
-            let shares = self.record_shares(request).await?;
+            let shares = self.ensure_resident_and_sum_units(request).await?;
             if let TakeResult::TooFewUnits(rows) =
                 self.send_to_redis(request, &shares, String::new()).await?
-                && !self.refresh_short_records(&shares, &rows).await?
+                && !self.refresh_records_lacking_units(&shares, &rows).await?
             {
                 return self.reject_or_replay(request, &rows).await;
             }
@@ -138,21 +150,21 @@ impl Resident {
         {
             return self.replay_from_log(request).await;
         }
-        let shares = self.record_shares(request).await?;
+        let shares = self.ensure_resident_and_sum_units(request).await?;
         let mut taken = self
-            .send_to_redis(request, &shares, order::encode(request))
+            .send_to_redis(request, &shares, order::encode_changes(request))
             .await?;
         if let TakeResult::TooFewUnits(rows) = &taken
-            && self.refresh_short_records(&shares, rows).await?
+            && self.refresh_records_lacking_units(&shares, rows).await?
         {
             taken = self
-                .send_to_redis(request, &shares, order::encode(request))
+                .send_to_redis(request, &shares, order::encode_changes(request))
                 .await?;
         }
         match taken {
             TakeResult::Placed(rows) => {
-                self.sync.notify();
-                let records = records_after(request, &rows)?;
+                self.sync.notify_of_new_order();
+                let records = records_after_each_change(request, &rows)?;
                 Ok(Answer {
                     request_id: request.request_id.clone(),
                     records,
@@ -172,13 +184,16 @@ impl Resident {
         }
     }
 
-    async fn record_shares(&self, request: &Request) -> Result<Vec<RecordShare>, RepositoryError> {
+    async fn ensure_resident_and_sum_units(
+        &self,
+        request: &Request,
+    ) -> Result<Vec<UnitsToTake>, RepositoryError> {
         let mut shares = Vec::with_capacity(1);
         for key in request.keys() {
             let changes = request.changes.iter().filter(|change| change.key == key);
             let units = changes.map(|change| change.quantity.get()).sum();
             let epoch = self.ensure_resident(key).await?;
-            shares.push(RecordShare { key, epoch, units });
+            shares.push(UnitsToTake { key, epoch, units });
         }
         Ok(shares)
     }
@@ -186,7 +201,7 @@ impl Resident {
     async fn send_to_redis(
         &self,
         request: &Request,
-        shares: &[RecordShare],
+        shares: &[UnitsToTake],
         text: String,
     ) -> Result<TakeResult, RepositoryError> {
         let (id, size, shares) = (request.request_id.clone(), shares.len(), shares.to_vec());
@@ -197,21 +212,21 @@ impl Resident {
 
     /// Rejects an order because `rows` have too few units. If the order is a retry that already got
     /// its units, replays its response instead.
-    async fn reject_or_replay(&self, request: &Request, rows: &[CachedRow]) -> JobResult {
+    async fn reject_or_replay(&self, request: &Request, rows: &[RedisRecordState]) -> JobResult {
         if self.is_logged(request).await? {
             return self.replay_from_log(request).await;
         }
-        records_after(request, rows).and(Err(residence_changed_error().into()))
+        records_after_each_change(request, rows).and(Err(residence_changed_error().into()))
     }
 
     /// Brings Redis up to date for the records that seem to have too few units. Returns false if
     /// nothing was refreshed, for example because Redis already has the newest rows.
-    async fn refresh_short_records(
+    async fn refresh_records_lacking_units(
         &self,
-        shares: &[RecordShare],
-        rows: &[CachedRow],
+        shares: &[UnitsToTake],
+        rows: &[RedisRecordState],
     ) -> Result<bool, RepositoryError> {
-        let has_too_few = |(share, row): &(&RecordShare, &CachedRow)| {
+        let has_too_few = |(share, row): &(&UnitsToTake, &RedisRecordState)| {
             row.with_pending_locked()
                 .is_none_or(|record| record.levels.available() < share.units)
         };
@@ -234,7 +249,10 @@ impl Resident {
         }
         let rows = self.store().read_many(&keys).await?;
         self.redis
-            .sync_after_write(&rows.iter().map(|row| row.record).collect::<Vec<_>>(), &[])
+            .update_rows_and_remove_orders(
+                &rows.iter().map(|row| row.record).collect::<Vec<_>>(),
+                &[],
+            )
             .await?;
         Ok(true)
     }
@@ -246,15 +264,15 @@ impl Resident {
         // NOTE: ask Redis about the id before searching the database's log. An order moves from
         // Redis to the log. If the log were read first, an order that moves between the two reads
         // would be found in neither place.
-        let id_use = self.redis.id_use(id).await?;
-        if id_use == IdUse::Waiting {
+        let id_use = self.redis.read_id_usage(id).await?;
+        if id_use == RequestIdUsage::Waiting {
             self.settle(self.retry_timeout).await?;
         }
         if self.is_logged(request).await? {
             return self.replay_from_log(request).await;
         }
-        if let IdUse::Idle { score } = id_use {
-            self.redis.forget_id(id, score).await?;
+        if let RequestIdUsage::Idle { score } = id_use {
+            self.redis.free_id_if_unchanged(id, score).await?;
         }
         Err(ConflictCause::IdInUse.into())
     }
@@ -285,7 +303,11 @@ impl Resident {
                 ..request.clone()
             }))
             .await?;
-        if let Err(error) = self.redis.sync_after_write(&answer.records, &[]).await {
+        if let Err(error) = self
+            .redis
+            .update_rows_and_remove_orders(&answer.records, &[])
+            .await
+        {
             // The change is committed, and only the copy in Redis is outdated. So just log the
             // failure. The copy is refreshed from the database when it has too few units for an
             // order.
@@ -298,11 +320,11 @@ impl Resident {
     }
 
     /// Moves the request's records out of Redis, then applies the request in the database.
-    async fn release_and_apply(&self, request: &Request) -> JobResult {
+    async fn move_to_database_and_apply(&self, request: &Request) -> JobResult {
         let keys = request.keys();
         let change = async { self.db_repository.run(Job::new(request.clone())).await };
         // Box this large future. Otherwise the future of every request would reserve room for it.
-        Box::pin(self.while_released(&keys, change)).await
+        Box::pin(self.with_records_moved_to_database(&keys, change)).await
     }
 }
 
@@ -322,10 +344,13 @@ pub(super) async fn are_logged(
 
 /// Computes the record after each change of an order. `rows` are the records before the order,
 /// sorted by key.
-fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecord>, JobError> {
+fn records_after_each_change(
+    request: &Request,
+    rows: &[RedisRecordState],
+) -> Result<Vec<StockRecord>, JobError> {
     let mut records: Vec<_> = rows
         .iter()
-        .filter_map(CachedRow::with_pending_locked)
+        .filter_map(RedisRecordState::with_pending_locked)
         .collect();
     let changes = request.changes.iter().enumerate().map(|(index, change)| {
         let found = records.binary_search_by_key(&change.key, |record| record.key);

@@ -14,7 +14,7 @@ const UNKNOWN_ID_SCORE: u64 = 0;
 
 /// What uses a request id now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum IdUse {
+pub(super) enum RequestIdUsage {
     /// An order in the stream.
     Waiting,
     /// A request that may be running in the database.
@@ -32,12 +32,15 @@ pub(super) struct IdClaim {
 
 impl ResidentRedis {
     /// What uses this id now.
-    pub(super) async fn id_use(&self, id: &RequestId) -> Result<IdUse, RepositoryError> {
+    pub(super) async fn read_id_usage(
+        &self,
+        id: &RequestId,
+    ) -> Result<RequestIdUsage, RepositoryError> {
         let (word, score): (String, u64) = self.eval_ids_script(("look", id.as_str())).await?;
         Ok(match word.as_str() {
-            "waiting" => IdUse::Waiting,
-            "claimed" => IdUse::Claimed,
-            _ => IdUse::Idle { score },
+            "waiting" => RequestIdUsage::Waiting,
+            "claimed" => RequestIdUsage::Claimed,
+            _ => RequestIdUsage::Idle { score },
         })
     }
 
@@ -65,7 +68,7 @@ impl ResidentRedis {
     }
 
     /// Frees an idle id for an order, unless another request has used it since it had this score.
-    pub(super) async fn forget_id(
+    pub(super) async fn free_id_if_unchanged(
         &self,
         id: &RequestId,
         score: u64,

@@ -25,7 +25,7 @@ use crate::store::{StoreError, Transaction};
 pub(super) const WRITE_BACK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A record that has too few units is reread from the database at most this often.
-const MIN_REFRESH_INTERVAL: Duration = Duration::from_millis(100);
+const MIN_SHORTAGE_REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What this instance knows of resident records.
 #[derive(Debug)]
@@ -45,17 +45,19 @@ impl ResidenceCache {
             loads: Cache::builder()
                 .time_to_idle(2 * WRITE_BACK_TIMEOUT)
                 .build(),
-            refreshed: Cache::builder().time_to_live(MIN_REFRESH_INTERVAL).build(),
+            refreshed: Cache::builder()
+                .time_to_live(MIN_SHORTAGE_REFRESH_INTERVAL)
+                .build(),
         }
     }
 
     /// Whether the record had too few units for an order a moment ago.
-    pub(super) fn was_recently_short(&self, key: StockKey) -> bool {
+    pub(super) fn recently_lacked_units(&self, key: StockKey) -> bool {
         self.refreshed.contains_key(&key)
     }
 
     /// Returns whether a record with too few units may be reread from the database now. If so,
-    /// holds off further refreshes for `MIN_REFRESH_INTERVAL`.
+    /// holds off further refreshes for `MIN_SHORTAGE_REFRESH_INTERVAL`.
     pub(super) fn try_start_refresh(&self, key: StockKey) -> bool {
         self.refreshed.entry(key).or_insert(()).is_fresh()
     }
@@ -64,7 +66,7 @@ impl ResidenceCache {
 impl Resident {
     /// Reads a record from Redis, counting its pending units as locked. A record that is not
     /// resident is read from the database instead.
-    pub(super) async fn read_with_pending(
+    pub(super) async fn read_with_pending_locked(
         &self,
         key: StockKey,
     ) -> Result<StockRecord, RepositoryError> {
@@ -82,7 +84,7 @@ impl Resident {
                 Err(RepositoryError::Store(StoreError::Conflict(_))) => continue,
                 epoch => epoch?,
             };
-            let seen = self.redis.read_row(key).await?;
+            let seen = self.redis.read_record_state(key).await?;
             let is_usable =
                 seen.epoch == Some(epoch) && (seen.accepts_orders || seen.is_being_released);
             if let Some(record) = seen.with_pending_locked().filter(|_| is_usable) {
@@ -120,7 +122,7 @@ impl Resident {
             // If Redis were read first, the row could show an epoch that Redis seems to have lost.
             // This call would load the record again while it takes orders.
             let row = self.read_database_row(key).await?;
-            let seen = self.redis.read_row(key).await?;
+            let seen = self.redis.read_record_state(key).await?;
             if seen.is_being_released {
                 tokio::time::sleep(Duration::from_millis(5)).await;
                 continue;
@@ -133,7 +135,7 @@ impl Resident {
                 None => self
                     .load_into_redis(&row)
                     .await
-                    .inspect(|_| warn_if_lost(&row, seen.epoch))?,
+                    .inspect(|_| warn_if_redis_lost_record(&row, seen.epoch))?,
             };
             self.residences.epochs.insert(key, epoch);
         }
@@ -160,7 +162,7 @@ impl Resident {
                 .await?;
         }
         let epoch = rand::random_range(1..=MAX_INTEGER);
-        self.set_residence(std::slice::from_ref(row), Some(epoch))
+        self.commit_resident_epoch(std::slice::from_ref(row), Some(epoch))
             .await?;
         tracing::debug!(%key, epoch, "loaded a record into Redis");
         Ok(epoch)
@@ -168,14 +170,14 @@ impl Resident {
 
     /// Sets the resident epoch of `rows`, which must be sorted by key. Fails if another instance
     /// has changed the epoch of any of them since the caller read it.
-    pub(super) async fn set_residence(
+    pub(super) async fn commit_resident_epoch(
         &self,
         rows: &[StockRow],
         resident_epoch: Option<u64>,
     ) -> Result<(), RepositoryError> {
         let mut transaction = self.store().begin().await?;
         if let Err(error) = self
-            .write_residence(rows, resident_epoch, &mut transaction)
+            .write_resident_epoch(rows, resident_epoch, &mut transaction)
             .await
         {
             transaction.rollback().await;
@@ -190,7 +192,7 @@ impl Resident {
         }
     }
 
-    async fn write_residence(
+    async fn write_resident_epoch(
         &self,
         before: &[StockRow],
         resident_epoch: Option<u64>,
@@ -209,8 +211,11 @@ impl Resident {
                 // If this instance stalls until the database ends its transaction, it may overwrite
                 // another instance's newer copy. That is safe: the transaction cannot commit, so
                 // the row never gets this epoch, and no order uses it.
-                let seen = self.redis.read_row(row.record.key).await?.epoch;
-                if !self.redis.load_record(&row.record, epoch, seen).await?
+                let seen = self.redis.read_record_state(row.record.key).await?.epoch;
+                if !self
+                    .redis
+                    .store_under_new_epoch(&row.record, epoch, seen)
+                    .await?
                     || planted("resident-loaded")
                 {
                     return Err(ConflictCause::ResidenceChanged.into());
@@ -229,7 +234,7 @@ impl Resident {
 
 /// Logs a warning if the row was resident but Redis had no epoch for the record. Call it only after
 /// the row has been changed: until then, another instance may just have released the record.
-pub(super) fn warn_if_lost(row: &StockRow, epoch_in_redis: Option<u64>) {
+pub(super) fn warn_if_redis_lost_record(row: &StockRow, epoch_in_redis: Option<u64>) {
     if row.resident_epoch.is_some() && epoch_in_redis.is_none() {
         tracing::warn!(
             key = %row.record.key,

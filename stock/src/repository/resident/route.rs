@@ -79,7 +79,7 @@ impl Route {
         let may_be_too_large = open.count() + request.changes.len() > MAX_ORDER_RECORDS;
         let needs_database = |row: &HoldRow| {
             let has_expired = row.hold.lapsed || row.hold.state == HoldState::Expired;
-            has_expired || row.has_losses() || row.customer.is_some()
+            has_expired || row.has_lost_or_replaced_units() || row.customer.is_some()
         };
         if may_be_too_large || holds.iter().any(needs_database) {
             return Ok(Self::ReleaseFirst);

@@ -15,7 +15,7 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::order::{PlacedOrder, StreamId};
-use super::redis::{ResidentRedis, SettledOrder};
+use super::redis::{ResidentRedis, WrittenOrRejectedOrder};
 use super::request::is_final_rejection;
 use crate::domain::code::Code;
 use crate::domain::operation::StockKey;
@@ -40,10 +40,10 @@ const SYNC_LEASE_TTL: Duration = Duration::from_secs(2);
 const MAX_ORDERS_PER_ROUND: usize = 1_000;
 
 /// How often the task normally checks for orders that other instances have placed.
-const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const IDLE_STREAM_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How often the task checks for orders while a caller is waiting for them to be written.
-const URGENT_POLL_INTERVAL: Duration = Duration::from_millis(2);
+const STREAM_POLL_INTERVAL_WITH_WAITERS: Duration = Duration::from_millis(2);
 
 /// The pause after a round has failed.
 const ERROR_RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -53,11 +53,11 @@ const LEASE_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long an order waits for its record. If the record is stuck, the other orders proceed and
 /// this one is retried later.
-const ORDER_QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
+const ORDER_WAIT_FOR_RECORD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Writes the orders of the stream to the database.
 #[derive(Debug)]
-pub(super) struct SyncTask {
+pub(super) struct WriteBackTask {
     redis: Arc<ResidentRedis>,
     db_repository: Redlocked,
     redlock: Redlock,
@@ -97,7 +97,7 @@ impl UnwrittenOrders {
     }
 }
 
-impl SyncTask {
+impl WriteBackTask {
     pub(super) fn new(
         redis: Arc<ResidentRedis>,
         db_repository: Redlocked,
@@ -106,7 +106,7 @@ impl SyncTask {
     ) -> Self {
         Self {
             redis,
-            db_repository: db_repository.wait(ORDER_QUEUE_TIMEOUT),
+            db_repository: db_repository.wait(ORDER_WAIT_FOR_RECORD_TIMEOUT),
             redlock,
             meters: RepositoryMetrics::new("resident"),
             lag,
@@ -117,7 +117,7 @@ impl SyncTask {
     }
 
     /// Tells the task that there is a new order.
-    pub(super) fn notify(&self) {
+    pub(super) fn notify_of_new_order(&self) {
         if self.lag.is_zero() {
             self.wake.notify_one();
         }
@@ -173,9 +173,9 @@ impl SyncTask {
 
     /// Writes orders until it is stopped.
     pub(super) async fn run(self: Arc<Self>) {
-        let (mut state, mut has_failed) = (SyncState::default(), false);
+        let (mut state, mut has_failed) = (WriteBackState::default(), false);
         while !self.stop.is_cancelled() {
-            let outcome = self.run_round(&mut state).await;
+            let outcome = self.write_due_orders(&mut state).await;
             if let Err(error) = &outcome {
                 if !has_failed {
                     tracing::warn!(
@@ -190,8 +190,8 @@ impl SyncTask {
             has_failed = outcome.is_err();
             let pause = match outcome {
                 Ok(true) => continue,
-                Ok(false) if self.has_waiters() => URGENT_POLL_INTERVAL,
-                Ok(false) => IDLE_POLL_INTERVAL,
+                Ok(false) if self.has_waiters() => STREAM_POLL_INTERVAL_WITH_WAITERS,
+                Ok(false) => IDLE_STREAM_POLL_INTERVAL,
                 Err(_) => ERROR_RETRY_DELAY,
             };
             tokio::select! {
@@ -209,15 +209,15 @@ impl SyncTask {
 
     /// Writes the oldest orders if they are due and no other instance is writing them. Returns
     /// false if there was nothing to do.
-    async fn run_round(&self, state: &mut SyncState) -> Result<bool, RepositoryError> {
+    async fn write_due_orders(&self, state: &mut WriteBackState) -> Result<bool, RepositoryError> {
         let at = Instant::now();
         state.is_draining |= self.redis.take_was_full();
-        let waiting = self.redis.backlog().await?;
+        let waiting = self.redis.pending_order_count().await?;
         if state.is_draining {
             self.redis.prune_old_ids().await?;
             state.is_draining = waiting > 0;
         }
-        if !self.is_due(waiting, &mut state.waiting_since) && !state.is_draining {
+        if !self.is_write_back_due(waiting, &mut state.waiting_since) && !state.is_draining {
             if !self.lag.is_zero() {
                 // The orders are not due yet, because the configured `lag` lets them wait in Redis.
                 // Meanwhile release the lease that makes this instance their writer, because
@@ -248,7 +248,7 @@ impl SyncTask {
     }
 
     /// Whether orders have waited long enough, or a caller waits for them, or there are too many.
-    fn is_due(&self, orders: u64, waiting_since: &mut Option<Instant>) -> bool {
+    fn is_write_back_due(&self, orders: u64, waiting_since: &mut Option<Instant>) -> bool {
         if orders == 0 {
             *waiting_since = None;
         }
@@ -274,7 +274,9 @@ impl SyncTask {
             return Err(ConflictCause::RowChanged.into());
         }
         if !settled.is_empty() {
-            self.redis.sync_after_write(&records, &settled).await?;
+            self.redis
+                .update_rows_and_remove_orders(&records, &settled)
+                .await?;
         }
         failure.map_or(Ok(()), Err)
     }
@@ -284,12 +286,12 @@ impl SyncTask {
     async fn write_order(
         &self,
         order: &PlacedOrder,
-    ) -> Result<(Vec<StockRecord>, SettledOrder), RepositoryError> {
+    ) -> Result<(Vec<StockRecord>, WrittenOrRejectedOrder), RepositoryError> {
         let stream_id = order.stream_id;
         let reason = match &order.request {
             _ if planted("resident-orders-dropped") => return Ok((Vec::new(), (stream_id, None))),
             None => "the entry cannot be read".to_owned(),
-            Some(request) => match self.apply_under_free_id(stream_id, request).await {
+            Some(request) => match self.apply_with_new_id_if_taken(stream_id, request).await {
                 Ok(records) => return Ok((records, (stream_id, None))),
                 Err(error) if is_final_rejection(&error) => error.to_string(),
                 Err(error) => return Err(error),
@@ -302,12 +304,12 @@ impl SyncTask {
 
     /// Applies an order. If another request has taken its id in the meantime, the order gets a new
     /// id derived from its stream id, because an acknowledged order must keep its units.
-    async fn apply_under_free_id(
+    async fn apply_with_new_id_if_taken(
         &self,
         stream_id: StreamId,
         request: &Request,
     ) -> Result<Vec<StockRecord>, RepositoryError> {
-        match self.apply_order(stream_id, request).await {
+        match self.apply_order_unless_stale(stream_id, request).await {
             Err(error) if error.code() == Code::RequestConflict => {
                 let logged_as = RequestId::new_unchecked(format!("resident:{stream_id}"));
                 tracing::warn!(
@@ -316,7 +318,7 @@ impl SyncTask {
                     "another request has used the id of an accepted order; writing the order under \
                      a new id"
                 );
-                self.apply_order(stream_id, &request.clone().id(logged_as))
+                self.apply_order_unless_stale(stream_id, &request.clone().id(logged_as))
                     .await
             }
             outcome => outcome,
@@ -325,7 +327,7 @@ impl SyncTask {
 
     /// Applies an order, and returns its records. Drops the order if the stream no longer has it
     /// and one of its records has a new epoch, because Redis may have sold its units again.
-    async fn apply_order(
+    async fn apply_order_unless_stale(
         &self,
         stream_id: StreamId,
         request: &Request,
@@ -358,7 +360,7 @@ impl SyncTask {
 
 /// What the task keeps from one round to the next.
 #[derive(Default)]
-struct SyncState {
+struct WriteBackState {
     lease: Option<Guard>,
     /// When the task last tried to get the lease.
     tried_at: Option<Instant>,
@@ -369,7 +371,7 @@ struct SyncState {
     is_draining: bool,
 }
 
-impl SyncState {
+impl WriteBackState {
     /// Tries to acquire the lease if necessary, and returns whether this instance holds it.
     async fn try_acquire_lease(&mut self, redlock: &Redlock) -> bool {
         let is_held = self.lease.as_ref().is_some_and(|lease| lease.is_valid());

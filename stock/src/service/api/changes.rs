@@ -26,7 +26,7 @@ use crate::service::problem::Problem;
 use crate::store::feed::ChangeCursor;
 
 /// The longest that a long poll may wait for changes.
-const MAX_POLL_WAIT: Duration = Duration::from_secs(60);
+const MAX_LONG_POLL_WAIT: Duration = Duration::from_secs(60);
 
 pub(super) fn router() -> OpenApiRouter<App> {
     let feed = Arc::new(Feed::default());
@@ -71,12 +71,12 @@ async fn read_changes(
     QueryParams(query): QueryParams<ChangesQuery>,
 ) -> Result<Response, Problem> {
     let first = if let Some(cursor) = request_cursor(&headers, &query)? {
-        let wait = Duration::from_secs(query.wait.map_or(0, Id::get)).min(MAX_POLL_WAIT);
-        feed.next(&app, cursor, wait).await?
+        let wait = Duration::from_secs(query.wait.map_or(0, Id::get)).min(MAX_LONG_POLL_WAIT);
+        feed.wait_for_changes_after(&app, cursor, wait).await?
     } else {
-        feed.latest_cursor(&app).await?
+        feed.empty_page_at_head(&app).await?
     };
-    if !prefers_stream(&headers) {
+    if !prefers_event_stream(&headers) {
         return Ok(Json(&first.list).into_response());
     }
     let later = stream::unfold(
@@ -84,7 +84,10 @@ async fn read_changes(
         async |(app, feed, cursor)| {
             // End the stream on an error. The client then reconnects, and gets the error as a
             // normal response.
-            let response = feed.next(&app, cursor, MAX_POLL_WAIT).await.ok()?;
+            let response = feed
+                .wait_for_changes_after(&app, cursor, MAX_LONG_POLL_WAIT)
+                .await
+                .ok()?;
             let cursor = response.next.clone();
             (!app.closing.is_cancelled()).then_some((response, (app, feed, cursor)))
         },
@@ -120,7 +123,7 @@ fn request_cursor(
 
 /// Whether `Accept` lists `text/event-stream` and prefers it to JSON. If both are listed with the
 /// same weight, JSON wins.
-fn prefers_stream(headers: &HeaderMap) -> bool {
+fn prefers_event_stream(headers: &HeaderMap) -> bool {
     let Some(stream) = accept_weight(headers, "text/event-stream").filter(|stream| *stream > 0.0)
     else {
         return false;

@@ -112,7 +112,7 @@ impl ListElement for RecordLine {
 }
 
 impl RecordLine {
-    fn record(&self) -> Result<inventory::NewRecord, Problem> {
+    fn to_new_record(&self) -> Result<inventory::NewRecord, Problem> {
         Ok(inventory::NewRecord {
             sku: self.sku.clone(),
             variant_id: optional_id(self.variant_id.as_ref(), "variant_id")?,
@@ -143,7 +143,7 @@ pub(super) async fn create_records(
     State(app): State<App>,
     Body(new, permit): Body<NewRecords>,
 ) -> Result<Json<CreatedRecords>, Problem> {
-    let records = convert_lines(new.records.iter(), RecordLine::record)?;
+    let records = convert_lines(new.records.iter(), RecordLine::to_new_record)?;
     let inventory = app.inventory.clone();
     let create = async move { inventory.create_all(records).await };
     let created = app.run_write(permit, create).await?.into_iter();

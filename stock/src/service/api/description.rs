@@ -54,7 +54,7 @@ pub(super) fn base_document(needs_token: bool) -> OpenApi {
 }
 
 /// Converts the document to the JSON served at `/openapi.json`, adding examples.
-pub(super) fn to_json(description: &OpenApi) -> Value {
+pub(super) fn to_json_with_examples(description: &OpenApi) -> Value {
     let mut description = serde_json::json!(description);
     let examples = serde_json::from_str(include_str!("examples.json"))
         .expect("the built-in file is valid JSON");
@@ -127,7 +127,7 @@ fn problem_response(status: u16) -> OpenApiResponse {
         .example(example)
         .build();
     let response = ResponseBuilder::new()
-        .description(describe_codes(status))
+        .description(describe_error_codes_of_status(status))
         .content(MEDIA_TYPE, content);
     let header = |kind: Type, text: &str| {
         HeaderBuilder::new()
@@ -147,7 +147,7 @@ fn problem_response(status: u16) -> OpenApiResponse {
 }
 
 /// Lists the error codes that have this status, each with its meaning.
-fn describe_codes(status: u16) -> String {
+fn describe_error_codes_of_status(status: u16) -> String {
     Code::all()
         .into_iter()
         .filter(|code| code.status == status)

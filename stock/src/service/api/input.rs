@@ -26,7 +26,7 @@ use crate::service::problem::Problem;
 use crate::store::{MAX_PAGE, PageSize};
 
 /// The maximum number of SKUs in one query string.
-pub(super) const MAX_SKUS: usize = 100;
+pub(super) const MAX_SKUS_PER_QUERY: usize = 100;
 
 /// The name of a repeatable parameter, and how many values the route accepts for it.
 pub(super) type RepeatedParameter = (&'static str, RangeInclusive<usize>);

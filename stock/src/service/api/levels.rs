@@ -6,7 +6,7 @@ use axum::http::Uri;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::input::{MAX_SKUS, id, parse_id, parse_query_with_lists};
+use super::input::{MAX_SKUS_PER_QUERY, id, parse_id, parse_query_with_lists};
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
 use crate::inventory::Error;
@@ -15,7 +15,7 @@ use crate::service::problem::Problem;
 use crate::service::record::Record;
 
 /// The maximum number of warehouses in one query string.
-const MAX_WAREHOUSES: usize = 10;
+const MAX_WAREHOUSES_PER_QUERY: usize = 10;
 
 /// The parameters of a read by SKU.
 #[derive(Deserialize, IntoParams)]
@@ -46,7 +46,10 @@ pub(super) struct LevelList {
 
 impl LevelsQuery {
     fn from_uri(uri: &Uri) -> Result<Self, Problem> {
-        let repeated = [("sku", 1..=MAX_SKUS), ("warehouse_ids", 0..=MAX_WAREHOUSES)];
+        let repeated = [
+            ("sku", 1..=MAX_SKUS_PER_QUERY),
+            ("warehouse_ids", 0..=MAX_WAREHOUSES_PER_QUERY),
+        ];
         let ([sku, warehouse_ids], others) = parse_query_with_lists(uri, &repeated)?;
         Ok(Self {
             sku,
@@ -92,7 +95,7 @@ pub(super) async fn read_levels(
     let skus = skus.map_err(Error::from)?;
     let warehouses = query.warehouses()?;
     let records = app
-        .read(app.inventory.read_by_skus(&skus, &warehouses))
+        .run_read(app.inventory.read_by_skus(&skus, &warehouses))
         .await?;
     for record in &records {
         app.room.requests.track_access(&record.item);

@@ -12,7 +12,7 @@ use crate::service::app::App;
 use crate::service::problem::Problem;
 
 /// How long to wait for the SKUs to show in a response, once the request's outcome is known.
-const SKU_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+const RESPONSE_SKU_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Converts each line, adding the line number to any error.
 pub(super) fn convert_lines<L, T>(
@@ -62,20 +62,20 @@ impl ResponseSkus {
     /// request's outcome is already decided.
     pub(super) async fn look_up(&mut self, app: &App, variant_ids: Vec<Id>) {
         let found = app.inventory.skus_for_response(&variant_ids);
-        if let Ok(Ok(found)) = tokio::time::timeout(SKU_LOOKUP_TIMEOUT, found).await {
+        if let Ok(Ok(found)) = tokio::time::timeout(RESPONSE_SKU_LOOKUP_TIMEOUT, found).await {
             self.0.extend(found);
         }
     }
 
-    /// Like [`add_record_to`](Self::add_record_to), but also looks up the SKU, in case the request
-    /// did not refer to the record by SKU.
-    pub(super) async fn look_up_and_add_record_to(
+    /// Like [`add_failing_record_to`](Self::add_failing_record_to), but also looks up the SKU, in
+    /// case the request did not refer to the record by SKU.
+    pub(super) async fn look_up_and_add_failing_record_to(
         mut self,
         app: &App,
         problem: Problem,
         keys: &[StockKey],
     ) -> Problem {
-        let problem = self.add_record_to(problem, keys);
+        let problem = self.add_failing_record_to(problem, keys);
         let Some(variant_id) = problem.variant_id() else {
             return problem;
         };
@@ -88,7 +88,7 @@ impl ResponseSkus {
     }
 
     /// Adds the failing line's record and SKU to an error. `keys` has one key per line.
-    pub(super) fn add_record_to(&self, problem: Problem, keys: &[StockKey]) -> Problem {
+    pub(super) fn add_failing_record_to(&self, problem: Problem, keys: &[StockKey]) -> Problem {
         match problem.line().and_then(|line| keys.get(line - 1)) {
             Some(&key) => problem.with_record(key).with_sku(self.get(key)),
             None => problem,

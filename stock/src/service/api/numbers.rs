@@ -14,7 +14,7 @@ use crate::domain::request::OrderId;
 use crate::service::problem::{Code, Problem};
 
 /// How many characters of an invalid number to quote in the error.
-const MAX_QUOTED_CHARS: usize = 30;
+const MAX_CHARS_QUOTED_IN_ERROR: usize = 30;
 
 /// Any JSON number, or a string of digits. Validation happens later, so that an invalid value gets
 /// the error code for its field.
@@ -36,7 +36,7 @@ impl Number {
     }
 
     /// Validates the number as a `keep`: the units that must stay available.
-    pub(super) fn keep(&self) -> Result<Quantity, Problem> {
+    pub(super) fn to_units_to_keep(&self) -> Result<Quantity, Problem> {
         let units = self.whole().and_then(|units| Quantity::new(units).ok());
         units.ok_or_else(|| Problem::invalid(self.range_error("keep", MAX_INTEGER)))
     }
@@ -48,7 +48,7 @@ impl Number {
     }
 
     /// Validates the number as a whole number up to 2^53 − 1.
-    pub(super) fn get(&self, name: &str) -> Result<u64, Problem> {
+    pub(super) fn to_safe_integer(&self, name: &str) -> Result<u64, Problem> {
         let number = self.whole().filter(|number| *number <= MAX_INTEGER);
         number.ok_or_else(|| Problem::invalid(self.range_error(name, MAX_INTEGER)))
     }
@@ -112,7 +112,11 @@ impl Visitor<'_> for NumberVisitor {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Number, E> {
-        let quoted = || text.chars().take(MAX_QUOTED_CHARS).collect::<String>();
+        let quoted = || {
+            text.chars()
+                .take(MAX_CHARS_QUOTED_IN_ERROR)
+                .collect::<String>()
+        };
         if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err(E::invalid_value(Unexpected::Str(&quoted()), &self));
         }
@@ -252,7 +256,11 @@ mod tests {
             ("-0", 0),
             ("\"007\"", 7),
         ] {
-            assert_eq!(number(text).get("it").ok(), Some(expected), "{text}");
+            assert_eq!(
+                number(text).to_safe_integer("it").ok(),
+                Some(expected),
+                "{text}"
+            );
         }
         for text in [
             "-1",
@@ -263,7 +271,7 @@ mod tests {
             "99999999999999999999",
             "\"99999999999999999999\"",
         ] {
-            assert!(number(text).get("it").is_err(), "{text}");
+            assert!(number(text).to_safe_integer("it").is_err(), "{text}");
         }
         for text in ["\"\"", "\"+1\"", "\" 1\"", "\"1.0\"", "null", "true", "[1]"] {
             assert!(serde_json::from_str::<Number>(text).is_err(), "{text}");

@@ -24,7 +24,7 @@ use crate::domain::unit_of_work::Answer;
 use crate::inventory::{Error, RecordName};
 use crate::service::app::App;
 use crate::service::problem::{Code, Problem};
-use crate::service::server::scope::check_lines;
+use crate::service::server::scope::check_basket_operations;
 use crate::settings::Scope;
 
 /// The response header with the id under which the request is logged.
@@ -90,7 +90,7 @@ impl Operation {
         })
     }
 
-    fn change(self, key: StockKey, quantity: Quantity) -> Change {
+    fn to_change(self, key: StockKey, quantity: Quantity) -> Change {
         (self.change)(key, quantity)
     }
 }
@@ -142,13 +142,13 @@ macro_rules! operation_body {
 
         impl $name {
             fn change(&self, key: StockKey, operation: &str) -> Result<Change, Problem> {
-                let mut change = Operation::parse(operation)?.change(key, self.quantity.quantity()?);
-                let number = |number: &Option<Number>, name: &str| number.as_ref().map(|number| number.get(name)).transpose();
+                let mut change = Operation::parse(operation)?.to_change(key, self.quantity.quantity()?);
+                let number = |number: &Option<Number>, name: &str| number.as_ref().map(|number| number.to_safe_integer(name)).transpose();
                 change.order_id = self.order_id.as_ref().map(OrderIdInput::check).transpose()?;
                 change.expires_in = number(&self.expires_in, "expires_in")?.map(ExpiresIn::seconds).transpose()?;
                 change.version = number(&self.version, "version")?;
                 change.expected_stock = number(&self.expected_stock, "expected_stock")?;
-                change.keep = self.keep.as_ref().map(Number::keep).transpose()?;
+                change.keep = self.keep.as_ref().map(Number::to_units_to_keep).transpose()?;
                 change.reason = self.reason.as_deref().map(Reason::new).transpose()?;
                 change.reference = self.reference.as_deref().map(Reference::new).transpose()?;
                 Ok(change)
@@ -289,7 +289,7 @@ async fn change_record(
     let orders = order_ids_of(&request);
     let inventory = app.inventory.clone();
     let work = async move { inventory.apply(request).await.map_err(Error::without_line) };
-    let answer = app.apply(permit, id, work).await?;
+    let answer = app.run_change_and_count_outcome(permit, id, work).await?;
     let (headers, records) = build_response(&app, answer, orders, &ResponseSkus::default()).await?;
     Ok((
         headers,
@@ -314,22 +314,22 @@ async fn change_records(
     Body(batch, permit): Body<Batch>,
 ) -> Result<(HeaderMap, Json<Records>), Problem> {
     if let Some(Extension(scope)) = scope {
-        check_lines(scope, batch.operations.iter().map(|part| &*part.operation))?;
+        check_basket_operations(scope, batch.operations.iter().map(|part| &*part.operation))?;
     }
     let id = sent.request_id(batch.request_id.as_deref())?;
     let names = convert_lines(batch.operations.iter(), Part::record_name)?;
     let keys = app.inventory.keys_of_request(&id, &names);
-    let keys = app.with_timeout(keys).await?;
+    let keys = app.with_request_timeout(keys).await?;
     let mut skus = ResponseSkus::new(names.iter().map(RecordName::named_sku), &keys);
     let lines = batch.operations.iter().zip(&keys);
     let changes = convert_lines(lines, |(part, &key)| part.change(key, &part.operation));
-    let changes = changes.map_err(|problem| skus.add_record_to(problem, &keys))?;
+    let changes = changes.map_err(|problem| skus.add_failing_record_to(problem, &keys))?;
     let request = Request::with_id(id.clone(), changes);
     let orders = order_ids_of(&request);
     let inventory = app.inventory.clone();
     let work = async move { inventory.apply(request).await };
-    let answer = app.apply(permit, id, work).await;
-    let answer = answer.map_err(|problem| skus.add_record_to(problem, &keys))?;
+    let answer = app.run_change_and_count_outcome(permit, id, work).await;
+    let answer = answer.map_err(|problem| skus.add_failing_record_to(problem, &keys))?;
     skus.look_up(&app, skus.variant_ids()).await;
     let (headers, records) = build_response(&app, answer, orders, &skus).await?;
     Ok((headers, Json(records)))
@@ -349,7 +349,7 @@ async fn read_request(
     PathParams(id): PathParams<String>,
 ) -> Result<Json<Records>, Problem> {
     let id = RequestId::new(&id)?;
-    let answer = app.read(app.inventory.earlier_answer(&id)).await?;
+    let answer = app.run_read(app.inventory.earlier_answer(&id)).await?;
     let unknown = || Problem::new(Code::NOT_FOUND, "no request with this id has been applied");
     Ok(Json(answer.ok_or_else(unknown)?.into()))
 }
@@ -383,7 +383,7 @@ pub(super) async fn build_response(
         let wanted = wanted
             .filter_map(|(record, order)| Some((record.id, order?)))
             .collect();
-        let present = app.read(Box::pin(app.inventory.current_holds(wanted)));
+        let present = app.run_read(Box::pin(app.inventory.current_holds(wanted)));
         // The change is already committed, and only the read above can still fail. Report that
         // failure as an unknown outcome, which tells the client to retry. Any other error would
         // tell it that nothing has changed.

@@ -82,7 +82,7 @@ async fn read_order(
 ) -> Result<Json<OrderBody>, Problem> {
     let order = app.inventory.order(&path.order_id);
     let status = order.status_page(query.cursor.map(Id::get), query.limit);
-    let Some(status) = app.read(status).await? else {
+    let Some(status) = app.run_read(status).await? else {
         let detail = format!("order {} was never locked, or was pruned", path.order_id);
         return Err(Problem::new(Code::NOT_FOUND, detail));
     };
@@ -111,9 +111,9 @@ async fn lock_order(
     sent: IdempotencyHeaders,
     Body(body, permit): Body<OrderLock>,
 ) -> OrderHandlerResult {
-    let call = body.call(&app.inventory.order(path.order_id))?;
+    let call = body.build_call(&app.inventory.order(path.order_id))?;
     let call = body.with_options(call, &sent)?;
-    let request = app.with_timeout(call.request()).await;
+    let request = app.with_request_timeout(call.build_request()).await;
     run_order_request(&app, permit, request, body.lines()).await
 }
 
@@ -138,7 +138,7 @@ macro_rules! order_handler {
             let call: for<'a> fn(&$body, &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> = $call;
             let call = call(&body, &app.inventory.order(path.order_id))?;
             let call = body.with_options(call, &sent)?;
-            let request = app.with_timeout(call.request()).await;
+            let request = app.with_request_timeout(call.build_request()).await;
             run_order_request(&app, permit, request, body.lines()).await
         }
     };
@@ -154,7 +154,7 @@ order_handler! {
     /// A request without lines reserves all the locked units. If a hold has expired, and you have
     /// not locked the order or that record again since, the whole request fails with
     /// `hold_expired`.
-    reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |body, order| body.call(order.reserve()),
+    reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |body, order| body.add_lines_to_call(order.reserve()),
     {"request_id": "order-44-paid", "lines": [{"sku": "TEE-M", "quantity": 2}]}
 }
 
@@ -173,7 +173,7 @@ order_handler! {
     ///
     /// Makes the locked units in `lines` available again. A request without lines unlocks all the
     /// locked units, and skips expired holds. Paid units stay reserved.
-    unlock_order, "/v1/orders/{order_id}/unlock", OrderMove, |body, order| body.call(order.unlock()),
+    unlock_order, "/v1/orders/{order_id}/unlock", OrderMove, |body, order| body.add_lines_to_call(order.unlock()),
     {"request_id": "order-44-no-mug", "lines": [{"sku": "MUG", "quantity": 1}]}
 }
 
@@ -181,7 +181,7 @@ order_handler! {
     /// Refund an order before shipping
     ///
     /// Makes reserved units available again. Moves all of them unless you send `lines`.
-    release_order, "/v1/orders/{order_id}/release", OrderMove, |body, order| body.call(order.release()),
+    release_order, "/v1/orders/{order_id}/release", OrderMove, |body, order| body.add_lines_to_call(order.release()),
     {"request_id": "order-44-refund", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
 
@@ -189,7 +189,7 @@ order_handler! {
     /// Ship an order
     ///
     /// Takes reserved units out of stock. Moves all of them unless you send `lines`.
-    deduct_order, "/v1/orders/{order_id}/deduct", OrderMove, |body, order| body.call(order.deduct()),
+    deduct_order, "/v1/orders/{order_id}/deduct", OrderMove, |body, order| body.add_lines_to_call(order.deduct()),
     {"request_id": "order-44-parcel-1", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
 
@@ -199,7 +199,7 @@ order_handler! {
     /// Restocks the shipped units in `lines`, and makes them available again. Fails with
     /// `hold_exceeded` if you would return more than was shipped, counting earlier returns. A
     /// return is logged as an `add`, whose reason defaults to `returned`.
-    return_order, "/v1/orders/{order_id}/return", OrderReturn, OrderReturn::call,
+    return_order, "/v1/orders/{order_id}/return", OrderReturn, OrderReturn::build_call,
     {"request_id": "order-44-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
 
@@ -209,7 +209,7 @@ order_handler! {
     /// Makes all the order's locked units expire `expires_in` seconds from now. No units move, so
     /// this works even if an item is sold out. If a hold has expired, and you have not locked the
     /// order or that record again since, the whole request fails with `hold_expired`.
-    extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::call,
+    extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::build_call,
     {"request_id": "order-44-extend", "expires_in": 600}
 }
 
@@ -221,17 +221,22 @@ async fn run_order_request(
     request: Result<OrderRequest, Problem>,
     lines: Lines<'_>,
 ) -> OrderHandlerResult {
-    let request = request.map_err(|problem| lines.add_sku_to(problem))?;
-    let keys = request.line_keys();
+    let request = request.map_err(|problem| lines.add_failing_sku_to(problem))?;
+    let keys = request.first_key_of_each_line();
     let mut skus = ResponseSkus::new(lines.skus(), &keys);
     let id = request.request_id.clone();
     let orders = std::iter::repeat(Some(request.order_id.clone()));
     let inventory = app.inventory.clone();
-    let work = async move { inventory.run_order(request).await };
-    let FullAnswer { answer, lost_lines } = match app.apply(permit, id, work).await {
-        Ok(answer) => answer,
-        Err(problem) => return Err(skus.look_up_and_add_record_to(app, problem, &keys).await),
-    };
+    let work = async move { inventory.apply_order_with_lost_lines(request).await };
+    let FullAnswer { answer, lost_lines } =
+        match app.run_change_and_count_outcome(permit, id, work).await {
+            Ok(answer) => answer,
+            Err(problem) => {
+                return Err(skus
+                    .look_up_and_add_failing_record_to(app, problem, &keys)
+                    .await);
+            }
+        };
     let shown = answer.records.iter().map(|record| record.key);
     let shown = shown.chain(lost_lines.iter().map(|line| line.key));
     let variant_ids = shown.map(|key| key.variant_id).collect();

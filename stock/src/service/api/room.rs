@@ -36,7 +36,11 @@ pub(super) fn router(mode: Mode) -> OpenApiRouter<App> {
     responses((status = 200, description = "The state of this instance, at most a second old", body = Snapshot)))]
 async fn read_room(State(app): State<App>) -> Json<Snapshot> {
     let snapshot = app.room.snapshots.borrow().clone();
-    Json(app.room.with_records(&snapshot, &app.inventory).await)
+    Json(
+        app.room
+            .snapshot_with_current_records(&snapshot, &app.inventory)
+            .await,
+    )
 }
 
 /// Stream the control room's data
@@ -47,7 +51,7 @@ async fn read_room(State(app): State<App>) -> Json<Snapshot> {
 async fn watch(
     State(app): State<App>,
 ) -> Result<Sse<impl Stream<Item = Result<Event, Infallible>>>, Problem> {
-    let permit = app.acquire_stream_permit()?;
+    let permit = app.acquire_control_room_permit()?;
     let snapshots = app.room.snapshots.clone();
     let events = stream::unfold((snapshots, true), move |(mut snapshots, is_first)| {
         let app = app.clone();
@@ -63,7 +67,10 @@ async fn watch(
                 }
             }
             let snapshot = snapshots.borrow_and_update().clone();
-            let snapshot = app.room.with_records(&snapshot, &app.inventory).await;
+            let snapshot = app
+                .room
+                .snapshot_with_current_records(&snapshot, &app.inventory)
+                .await;
             // The conversion always succeeds, because a snapshot has only numbers and texts.
             let event = Event::default().event("room").json_data(snapshot).ok()?;
             Some((Ok(event), (snapshots, false)))

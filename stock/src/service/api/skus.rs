@@ -50,7 +50,11 @@ pub(super) async fn rename_sku(
     Body(rename, permit): Body<Rename>,
 ) -> Result<Json<Renamed>, Problem> {
     let inventory = app.inventory.clone();
-    let rename = async move { inventory.rename(&rename.from, &rename.to).await };
+    let rename = async move {
+        inventory
+            .rename_sku_returning_binding(&rename.from, &rename.to)
+            .await
+    };
     let binding = app.run_write(permit, rename).await?;
     Ok(Json(Renamed {
         sku: binding.sku.to_string(),

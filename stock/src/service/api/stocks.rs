@@ -10,7 +10,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{
-    MAX_SKUS, PageQuery, PathParams, QueryParams, RecordPath, id, ids, limit,
+    MAX_SKUS_PER_QUERY, PageQuery, PathParams, QueryParams, RecordPath, id, ids, limit,
     parse_query_with_lists,
 };
 use super::response::{HoldItem, List, LogItem};
@@ -47,7 +47,7 @@ async fn read_record(
     State(app): State<App>,
     PathParams(record): PathParams<RecordPath>,
 ) -> Result<Response, Problem> {
-    let read = app.read(app.inventory.read(record.key())).await?;
+    let read = app.run_read(app.inventory.read(record.key())).await?;
     app.room.requests.track_access(&read.record);
     let level = HeaderValue::from_static(read.level.name());
     Ok((
@@ -102,7 +102,7 @@ pub(super) struct ListQuery {
 impl ListQuery {
     /// Parses the parameters. Only `sku` may be repeated.
     fn from_uri(uri: &Uri) -> Result<Self, Problem> {
-        let ([skus], query) = parse_query_with_lists(uri, &[("sku", 0..=MAX_SKUS)])?;
+        let ([skus], query) = parse_query_with_lists(uri, &[("sku", 0..=MAX_SKUS_PER_QUERY)])?;
         Ok(Self {
             sku: Some(skus).filter(|skus| !skus.is_empty()),
             ..query
@@ -150,7 +150,7 @@ async fn list_records(State(app): State<App>, uri: Uri) -> Result<Json<List<Reco
     let page = app
         .inventory
         .list(&selection, query.cursor.map(Id::get), query.limit);
-    Ok(Json(app.read(page).await?.into()))
+    Ok(Json(app.run_read(page).await?.into()))
 }
 
 /// List the changes of a record, newest first
@@ -166,7 +166,7 @@ async fn list_logs(
     let page = app
         .inventory
         .log(record.key(), page.cursor.map(Id::get), page.limit);
-    Ok(Json(app.read(page).await?.into()))
+    Ok(Json(app.run_read(page).await?.into()))
 }
 
 /// List the open holds of a record, newest first
@@ -182,7 +182,7 @@ async fn list_open_holds(
     let page = app
         .inventory
         .open_holds(record.key(), page.cursor.map(Id::get), page.limit);
-    Ok(Json(app.read(page).await?.into()))
+    Ok(Json(app.run_read(page).await?.into()))
 }
 
 /// The parameters of the list of an order's holds.
@@ -222,5 +222,5 @@ async fn list_holds(
     let page = app
         .inventory
         .order_holds(&order, warehouse_id, cursor, query.limit);
-    Ok(Json(app.read(page).await?.into()))
+    Ok(Json(app.run_read(page).await?.into()))
 }

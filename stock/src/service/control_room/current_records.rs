@@ -22,7 +22,7 @@ const READ_TIMEOUT_AND_TTL: Duration = Duration::from_millis(500);
 
 /// Caches the latest read for all clients.
 #[derive(Debug, Default)]
-pub(super) struct CurrentRecords(Mutex<LastRead>);
+pub(super) struct CurrentRecordsCache(Mutex<LastRead>);
 
 #[derive(Debug, Default)]
 struct LastRead {
@@ -35,10 +35,14 @@ struct LastRead {
     records: HashMap<StockKey, WithSku<StockRecord>>,
 }
 
-impl CurrentRecords {
+impl CurrentRecordsCache {
     /// Returns the current state of the `seen` records. If the database is unavailable, falls back
     /// to the newest known versions.
-    pub(super) async fn refresh(&self, seen: &[StockRecord], inventory: &Inventory) -> Vec<Record> {
+    pub(super) async fn current_or_last_known(
+        &self,
+        seen: &[StockRecord],
+        inventory: &Inventory,
+    ) -> Vec<Record> {
         let mut latest = self.0.lock().await;
         let keys: Vec<_> = seen.iter().map(|record| record.key).collect();
         let is_recent = latest

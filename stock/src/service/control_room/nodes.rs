@@ -16,7 +16,7 @@ use crate::instance::{LocalNode, Locks};
 const NODE_CHECK_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The prefix of the lock names that the checks inspect. No client ever locks these names.
-const PROBE_KEY_PREFIX: &str = "lock:product_stock:room";
+const PROBE_LOCK_NAME_PREFIX: &str = "lock:product_stock:room";
 
 /// A lock node.
 #[derive(Debug, Clone, Serialize, ToSchema)]
@@ -71,7 +71,7 @@ impl NodeChecks {
             .node_status()
             .into_iter()
             .map(|(name, _)| name);
-        let clients = names.zip(locks.node_probes(NODE_CHECK_TIMEOUT));
+        let clients = names.zip(locks.health_check_manager_per_node(NODE_CHECK_TIMEOUT));
         let nodes = (1..)
             .zip(clients)
             .map(|(number, (name, client))| CheckedNode::new(number, name, client));
@@ -109,7 +109,7 @@ async fn measure_round_trip(
 ) -> Result<Duration, CheckFailure> {
     let inspection = node
         .client
-        .inspect(format!("{PROBE_KEY_PREFIX}:{}", node.successes));
+        .inspect(format!("{PROBE_LOCK_NAME_PREFIX}:{}", node.successes));
     let started = Instant::now();
     let hung = || CheckFailure {
         state: "hung",

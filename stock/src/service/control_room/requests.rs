@@ -42,13 +42,17 @@ impl Requests {
     /// Reports the outcome of a request that took this long.
     pub fn answered(&self, answer: &Result<Answer, RepositoryError>, took: Duration) {
         match answer {
-            Ok(answer) => self.count(Ok(answer), took),
-            Err(error) => self.count(Err(&error.clone().into()), took),
+            Ok(answer) => self.record_outcome_and_latency(Ok(answer), took),
+            Err(error) => self.record_outcome_and_latency(Err(&error.clone().into()), took),
         }
     }
 
     /// Like [`answered`](Self::answered), for requests to the inventory.
-    pub(crate) fn count(&self, answer: Result<&Answer, &ErrorKind>, took: Duration) {
+    pub(crate) fn record_outcome_and_latency(
+        &self,
+        answer: Result<&Answer, &ErrorKind>,
+        took: Duration,
+    ) {
         self.seconds.record(took.as_secs_f64());
         let outcome = match answer {
             Ok(_) => &self.done,
@@ -64,7 +68,7 @@ impl Requests {
 
     /// Counts a read or a change of a record.
     pub(in crate::service) fn track_access(&self, record: &StockRecord) {
-        let mut records = self.records();
+        let mut records = self.lock_tracked_records();
         if records.len() < MAX_TRACKED_RECORDS || records.contains_key(&record.key) {
             let (seen, count) = records.entry(record.key).or_insert((*record, 0));
             *count += 1;
@@ -76,8 +80,8 @@ impl Requests {
 
     /// Returns up to `most` of the records with the most recent activity. Call this once a second,
     /// because each call halves the counts. Idle records are kept until their space is needed.
-    pub(super) fn busiest(&self, most: usize) -> Vec<StockRecord> {
-        let mut records = self.records();
+    pub(super) fn busiest_and_halve_counts(&self, most: usize) -> Vec<StockRecord> {
+        let mut records = self.lock_tracked_records();
         let mut busiest: Vec<_> = records.values().copied().collect();
         let has_room = records.len() <= MAX_TRACKED_RECORDS / 2;
         records.retain(|_, (_, count)| {
@@ -93,7 +97,7 @@ impl Requests {
             .collect()
     }
 
-    fn records(&self) -> MutexGuard<'_, HashMap<StockKey, (StockRecord, u64)>> {
+    fn lock_tracked_records(&self) -> MutexGuard<'_, HashMap<StockKey, (StockRecord, u64)>> {
         self.records.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -123,19 +127,23 @@ mod tests {
         [3, 2]
             .iter()
             .for_each(|version| requests.track_access(&record(7, *version)));
-        assert_eq!(requests.records().len(), MAX_TRACKED_RECORDS);
-        let busiest = requests.busiest(3);
+        assert_eq!(requests.lock_tracked_records().len(), MAX_TRACKED_RECORDS);
+        let busiest = requests.busiest_and_halve_counts(3);
         assert_eq!((busiest.len(), busiest[0].key.variant_id.get()), (3, 7));
         assert_eq!(
             busiest[0].version, 3,
             "an older one takes no newer one's place"
         );
         assert_eq!(
-            requests.records().len(),
+            requests.lock_tracked_records().len(),
             1,
             "the others were seen once, and room is short"
         );
-        (0..5).for_each(|_| drop(requests.busiest(1)));
-        assert_eq!(requests.busiest(1).len(), 1, "there is room for it");
+        (0..5).for_each(|_| drop(requests.busiest_and_halve_counts(1)));
+        assert_eq!(
+            requests.busiest_and_halve_counts(1).len(),
+            1,
+            "there is room for it"
+        );
     }
 }

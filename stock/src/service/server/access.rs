@@ -98,7 +98,9 @@ fn check_access(policy: &AccessPolicy, request: &Request) -> Result<Option<Scope
         let detail = "the host name in the Host header is unknown: add it to STOCK_HOSTS";
         return Err(Problem::new(Code::MISDIRECTED_REQUEST, detail));
     }
-    if policy.tokens.is_empty() && !is_known_origin(policy, request.headers(), &authority) {
+    if policy.tokens.is_empty()
+        && !is_origin_allowed_or_absent(policy, request.headers(), &authority)
+    {
         let detail =
             "requests from other websites are rejected; add trusted origins to STOCK_ORIGINS";
         return Err(Problem::new(Code::ORIGIN_NOT_ALLOWED, detail));
@@ -159,7 +161,11 @@ fn is_allowed_host(policy: &AccessPolicy, authority: &str) -> bool {
 
 /// Whether the request comes from one of this service's pages or an allowed origin, or has no
 /// Origin header at all.
-fn is_known_origin(policy: &AccessPolicy, headers: &HeaderMap, authority: &str) -> bool {
+fn is_origin_allowed_or_absent(
+    policy: &AccessPolicy,
+    headers: &HeaderMap,
+    authority: &str,
+) -> bool {
     let mut origins = headers.get_all(ORIGIN).iter();
     let Some(origin) = origins.next() else {
         return true;

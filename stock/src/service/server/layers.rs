@@ -29,7 +29,7 @@ use super::access::{self, AccessPolicy};
 use crate::forwarding;
 use crate::metrics::GaugeIncrement;
 use crate::service::app::App;
-use crate::service::memory::BodyMemory;
+use crate::service::memory::BodyMemoryPool;
 use crate::service::problem::Code;
 use crate::service::problem::{self, Problem};
 use crate::settings::Token;
@@ -44,7 +44,7 @@ pub(in crate::service) struct MiddlewareState {
     access: AccessPolicy,
     /// Set if pages from other origins are allowed to read responses.
     cross_origin: Option<CorsLayer>,
-    memory: BodyMemory,
+    memory: BodyMemoryPool,
     meters: HttpMetrics,
     slow_requests: SlowRequestLog,
 }
@@ -55,7 +55,7 @@ impl MiddlewareState {
         Self {
             access: AccessPolicy::new(&app.settings.base, tokens),
             cross_origin: (!origins.is_empty()).then(|| access::cors_layer(origins)),
-            memory: BodyMemory::new(app.settings.base.body_limit),
+            memory: BodyMemoryPool::new(app.settings.base.body_limit),
             meters: HttpMetrics::new(),
             slow_requests: SlowRequestLog::new(app.inventory.clone()),
             app,
@@ -63,7 +63,7 @@ impl MiddlewareState {
     }
 
     /// Checks access, and then runs the handler. Every error response is converted into a problem.
-    async fn handle(&self, mut request: Request, next: Next) -> Response {
+    async fn authorize_and_run_handler(&self, mut request: Request, next: Next) -> Response {
         if let Err(problem) = self.access.admit(&mut request) {
             return problem.into_response();
         }
@@ -71,11 +71,11 @@ impl MiddlewareState {
         // out, because a long poll for changes is slow on purpose. Requests forwarded by another
         // instance are left out, because that instance logs them.
         let is_timed = !request.method().is_safe() && is_from_client(&request);
-        let stopwatch = is_timed.then(|| self.slow_requests.start_stopwatch(Span::current()));
+        let stopwatch = is_timed.then(|| self.slow_requests.start_timer(Span::current()));
         let waits = stopwatch.as_ref().map(|watch| watch.waits.clone());
         let handler = waits.unwrap_or_default().scope(next.run(request));
         match AssertUnwindSafe(handler).catch_unwind().await {
-            Ok(response) => problem::errors_to_problems(response),
+            Ok(response) => problem::library_errors_to_problems(response),
             Err(_) => {
                 tracing::error!(target: LOG_TARGET, "a request handler panicked");
                 Problem::internal().into_response()
@@ -83,10 +83,13 @@ impl MiddlewareState {
         }
     }
 
-    /// Like [`handle`](Self::handle), but adds CORS headers. Preflight requests need no token.
+    /// Like [`authorize_and_run_handler`](Self::authorize_and_run_handler), but adds CORS headers.
+    /// Preflight requests need no token.
     async fn handle_with_cors(&self, cors: &CorsLayer, request: Request, next: Next) -> Response {
-        let handle =
-            service_fn(|request| self.handle(request, next.clone()).map(Ok::<_, Infallible>));
+        let handle = service_fn(|request| {
+            self.authorize_and_run_handler(request, next.clone())
+                .map(Ok::<_, Infallible>)
+        });
         cors.layer(handle).oneshot(request).await.into_response()
     }
 }
@@ -97,7 +100,7 @@ impl MiddlewareState {
 /// service is about to shut down, so that a load balancer does not reuse the connection. Other
 /// instances keep their connections during a shutdown, and learn over them that this instance is
 /// not the writer.
-pub(in crate::service) async fn serve(
+pub(in crate::service) async fn serve_after_startup(
     State(state): State<Arc<MiddlewareState>>,
     mut request: Request,
     next: Next,
@@ -109,9 +112,14 @@ pub(in crate::service) async fn serve(
     let span = log.span.clone();
     let mut response = match &state.cross_origin {
         Some(cors) => Box::pin(state.handle_with_cors(cors, request, next).instrument(span)).await,
-        None => state.handle(request, next).instrument(span).await,
+        None => {
+            state
+                .authorize_and_run_handler(request, next)
+                .instrument(span)
+                .await
+        }
     };
-    log.end(&mut response, &state.meters);
+    log.log_and_add_headers(&mut response, &state.meters);
     let is_drained = match body {
         Some(body) => body.drain().await,
         None => true,
@@ -136,7 +144,7 @@ pub(in crate::service) async fn serve_during_startup(request: Request, next: Nex
     let meters = HttpMetrics::new();
     let log = RequestLog::start(&request, &meters);
     let mut response = next.run(request).instrument(log.span.clone()).await;
-    log.end(&mut response, &meters);
+    log.log_and_add_headers(&mut response, &meters);
     response
 }
 
@@ -157,7 +165,7 @@ impl RequestLog {
     fn start(request: &Request, meters: &HttpMetrics) -> Self {
         let method = request.method();
         let path = request.uri().path();
-        let id = headers::request_id(request.headers());
+        let id = headers::client_or_generated_request_id(request.headers());
         let span = tracing::error_span!(
             target: LOG_TARGET,
             "request",
@@ -179,7 +187,7 @@ impl RequestLog {
         }
     }
 
-    fn end(self, response: &mut Response, meters: &HttpMetrics) {
+    fn log_and_add_headers(self, response: &mut Response, meters: &HttpMetrics) {
         let status = response.status().as_u16();
         let took = self.started.elapsed();
         let code = response.extensions().get::<Code>();

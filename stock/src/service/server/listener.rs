@@ -38,7 +38,7 @@ pub(in crate::service) struct Listener {
     idle_timeout: Duration,
     slots: Arc<ConnectionSlots>,
     /// An accepted connection that is waiting for a slot. Storing it here makes
-    /// [`accept`](Self::accept) cancel safe.
+    /// [`accept_forever`](Self::accept_forever) cancel safe.
     awaiting_slot: Option<TcpStream>,
     connections: JoinSet<()>,
     pub(in crate::service) routes: Arc<Routes>,
@@ -66,7 +66,7 @@ impl Listener {
 
     /// Accepts connections until the future is dropped. Connections that are already open keep
     /// being served.
-    pub(in crate::service) async fn accept(&mut self) -> Infallible {
+    pub(in crate::service) async fn accept_forever(&mut self) -> Infallible {
         loop {
             if let Err(error) = self.accept_one().await {
                 tracing::warn!(error = %chain(&error), "failed to accept a connection");
@@ -75,16 +75,16 @@ impl Listener {
         }
     }
 
-    /// Accepts connections until `closing` is cancelled, and then [closes](Self::close).
-    pub(in crate::service) async fn run(mut self, grace: Duration) -> bool {
+    /// Accepts connections until `closing` is cancelled, and then [closes](Self::close_gracefully).
+    pub(in crate::service) async fn accept_until_closing(mut self, grace: Duration) -> bool {
         let closing = self.closing.clone();
-        closing.run_until_cancelled(self.accept()).await;
-        self.close(grace).await
+        closing.run_until_cancelled(self.accept_forever()).await;
+        self.close_gracefully(grace).await
     }
 
     /// Closes the socket, and waits up to `grace` for requests in flight to finish. Returns true if
     /// no connection was cut off.
-    pub(in crate::service) async fn close(mut self, grace: Duration) -> bool {
+    pub(in crate::service) async fn close_gracefully(mut self, grace: Duration) -> bool {
         self.closing.cancel();
         drop(self.socket);
         drop(self.awaiting_slot);
@@ -98,7 +98,7 @@ impl Listener {
             self.awaiting_slot = Some(stream);
         }
         let connection = Connection {
-            slot: self.slots.take().await,
+            slot: self.slots.take_or_evict_spare().await,
             slots: self.slots.clone(),
             routes: self.routes.clone(),
             idle_timeout: self.idle_timeout,

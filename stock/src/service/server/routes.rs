@@ -45,13 +45,13 @@ impl Routes {
 
     /// Hands the waiting requests, and all later ones, to `router`. Only the first call has any
     /// effect.
-    pub(in crate::service) fn open(&self, router: Router) {
+    pub(in crate::service) fn finish_startup_with(&self, router: Router) {
         let _ = self.started.set(router);
     }
 
     /// Rejects the waiting requests after startup has failed.
-    pub(in crate::service) fn reject_waiting(&self) {
-        self.open(not_ready_router());
+    pub(in crate::service) fn reject_waiting_requests(&self) {
+        self.finish_startup_with(not_ready_router());
     }
 }
 

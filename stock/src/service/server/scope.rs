@@ -8,14 +8,14 @@ use crate::service::problem::Problem;
 use crate::settings::Scope;
 
 /// The routes that `read` and `order` tokens may GET.
-const RECORD_READ_ROUTES: [&str; 3] = [
+const READ_SCOPE_GET_ROUTES: [&str; 3] = [
     "/v1/levels",
     "/v1/stocks",
     "/v1/stocks/{variant_id}/{warehouse_id}",
 ];
 
 /// The additional routes that `order` tokens may GET.
-const ORDER_READ_ROUTES: [&str; 4] = [
+const ORDER_SCOPE_EXTRA_GET_ROUTES: [&str; 4] = [
     "/v1/orders/{order_id}",
     "/v1/stocks/{variant_id}/{warehouse_id}/holds",
     "/v1/orders/{order_id}/holds",
@@ -23,9 +23,10 @@ const ORDER_READ_ROUTES: [&str; 4] = [
 ];
 
 /// The operations that `order` may apply.
-const ORDER_OPERATIONS: [&str; 6] = ["lock", "unlock", "reserve", "release", "deduct", "extend"];
+const ORDER_SCOPE_OPERATIONS: [&str; 6] =
+    ["lock", "unlock", "reserve", "release", "deduct", "extend"];
 
-/// Checks the method and the route of a request. [`check_lines`] checks its body.
+/// Checks the method and the route of a request. [`check_basket_operations`] checks its body.
 pub(in crate::service) fn check_route(scope: Scope, request: &Request) -> Result<(), Problem> {
     let route = request.extensions().get::<MatchedPath>();
     let route = route.map_or("", MatchedPath::as_str);
@@ -35,9 +36,9 @@ pub(in crate::service) fn check_route(scope: Scope, request: &Request) -> Result
     let is_allowed = match scope {
         Scope::Admin => true,
         Scope::Monitor => is_get,
-        Scope::Read => is_get && RECORD_READ_ROUTES.contains(&route),
+        Scope::Read => is_get && READ_SCOPE_GET_ROUTES.contains(&route),
         Scope::Order if is_get => {
-            RECORD_READ_ROUTES.contains(&route) || ORDER_READ_ROUTES.contains(&route)
+            READ_SCOPE_GET_ROUTES.contains(&route) || ORDER_SCOPE_EXTRA_GET_ROUTES.contains(&route)
         }
         Scope::Order => method == Method::POST && changes_an_order(route, path),
     };
@@ -48,14 +49,14 @@ pub(in crate::service) fn check_route(scope: Scope, request: &Request) -> Result
 }
 
 /// Checks the operation of each line of a basket.
-pub(in crate::service) fn check_lines<'a>(
+pub(in crate::service) fn check_basket_operations<'a>(
     scope: Scope,
     operations: impl Iterator<Item = &'a str>,
 ) -> Result<(), Problem> {
     for (index, operation) in operations.enumerate() {
         let is_allowed = match scope {
             Scope::Admin => true,
-            Scope::Order => ORDER_OPERATIONS.contains(&operation),
+            Scope::Order => ORDER_SCOPE_OPERATIONS.contains(&operation),
             Scope::Read | Scope::Monitor => false,
         };
         if !is_allowed {
@@ -83,7 +84,7 @@ fn changes_an_order(route: &str, path: &str) -> bool {
         "/v1/orders/{order_id}/return",
     ];
     only_for_orders.contains(&route)
-        || (subjects.contains(&subject) && ORDER_OPERATIONS.contains(&operation))
+        || (subjects.contains(&subject) && ORDER_SCOPE_OPERATIONS.contains(&operation))
 }
 
 fn forbidden_problem(scope: Scope, request: &str) -> Problem {
@@ -91,7 +92,7 @@ fn forbidden_problem(scope: Scope, request: &str) -> Problem {
         Scope::Read => "read and list records".to_owned(),
         Scope::Order => format!(
             "read records, orders, holds and earlier requests, cancel and return orders, and {}",
-            ORDER_OPERATIONS.join(", ")
+            ORDER_SCOPE_OPERATIONS.join(", ")
         ),
         Scope::Monitor => "send GET requests".to_owned(),
         Scope::Admin => "do everything".to_owned(),

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use super::tally::{Held, Levels, RawKey, RawRecord, RecordRow, RowContent, VersionedLevels};
 use crate::store::db::pool::Pool;
-use crate::store::db::row::{Row, damaged_column};
+use crate::store::db::row::{Row, damaged_column_error};
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
 use crate::store::{Page, Store, StoreError};
@@ -101,7 +101,7 @@ impl Snapshot {
             Pool::MySql(_) => BEGIN_SNAPSHOT.mysql,
             Pool::Sqlite(..) => BEGIN_SNAPSHOT.sqlite,
         };
-        let mut session = store.reads.session().await?;
+        let mut session = store.reads.acquire_session().await?;
         session.fetch_raw(begin.to_owned()).await?;
         let has_skus = schema >= FIRST_SCHEMA_WITH_SKUS;
         let mut snapshot = Self { session, has_skus };
@@ -229,7 +229,7 @@ fn parse_numbers<const N: usize>(row: &Row, columns: [&str; N]) -> Result<[i64; 
     for (number, column) in numbers.iter_mut().zip(columns) {
         *number = row
             .optional_signed(column)?
-            .ok_or_else(|| damaged_column(column, &"NULL"))?;
+            .ok_or_else(|| damaged_column_error(column, &"NULL"))?;
     }
     Ok(numbers)
 }

@@ -82,7 +82,7 @@ pub(crate) enum Difference {
 
 /// What the rows of a record add up to.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct RecordTally {
     pub(super) key: RawKey,
     pub(super) entries: u64,
     pub(super) open_holds: u64,
@@ -99,7 +99,7 @@ pub(super) struct Tally {
     has_other_key: bool,
 }
 
-impl Tally {
+impl RecordTally {
     pub(super) fn new(key: RawKey) -> Self {
         Self {
             key,
@@ -130,7 +130,7 @@ impl Tally {
         self.entries += 1;
         if self
             .record
-            .is_some_and(|record| record.needs_entry(version))
+            .is_some_and(|record| record.needs_log_entry_for(version))
         {
             self.logged_versions += 1;
         }
@@ -149,9 +149,9 @@ impl Tally {
     }
 
     /// An estimate for showing progress.
-    pub(super) fn expected_entries(&self) -> u64 {
+    pub(super) fn estimated_entry_count(&self) -> u64 {
         self.record.map_or(0, |record| {
-            record.needed_entries().unsigned_abs() + u64::from(record.pruned_version == 0)
+            record.needed_entry_count().unsigned_abs() + u64::from(record.pruned_version == 0)
         })
     }
 
@@ -160,14 +160,17 @@ impl Tally {
         let Some(record) = self.record else {
             return vec![Difference::NoRecord];
         };
-        let mut found = Vec::from_iter(self.newest.and_then(|log| record.compare_with(log)));
-        if !record.is_possible() {
+        let mut found = Vec::from_iter(
+            self.newest
+                .and_then(|log| record.compare_with_last_entry(log)),
+        );
+        if !record.has_valid_levels() {
             found.push(Difference::Impossible {
                 stock: record.stock,
                 levels: record.state.levels,
             });
         }
-        let missing = record.needed_entries() - self.logged_versions;
+        let missing = record.needed_entry_count() - self.logged_versions;
         if missing > 0 {
             let first = self.complete_to.saturating_add(1);
             found.push(Difference::Gap { first, missing });
@@ -190,7 +193,7 @@ impl Tally {
 
 impl RawRecord {
     /// The table's constraints enforce this too, but a session can disable them.
-    fn is_possible(&self) -> bool {
+    fn has_valid_levels(&self) -> bool {
         let levels = self.state.levels;
         let parts = [levels.available, levels.locked, levels.reserved].map(i128::from);
         parts.iter().all(|units| *units >= 0)
@@ -199,17 +202,17 @@ impl RawRecord {
 
     /// Version 0 (the creation) never needs an entry, because `pruned_version` is 0 both before and
     /// after that entry is pruned.
-    fn needs_entry(&self, version: i64) -> bool {
+    fn needs_log_entry_for(&self, version: i64) -> bool {
         self.pruned_version < version && version <= self.state.version
     }
 
-    fn needed_entries(&self) -> i64 {
+    fn needed_entry_count(&self) -> i64 {
         self.state.version.saturating_sub(self.pruned_version)
     }
 
     /// Compares the record with its last log entry. If the log ends before the record's version, it
     /// says nothing about the current levels, and is reported as a gap instead.
-    fn compare_with(&self, log: VersionedLevels) -> Option<Difference> {
+    fn compare_with_last_entry(&self, log: VersionedLevels) -> Option<Difference> {
         let VersionedLevels { version, levels } = self.state;
         if log.version > version {
             return Some(Difference::BehindLog {

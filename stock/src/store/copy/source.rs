@@ -25,7 +25,7 @@ const SELECT_DATA_VERSION: &str = "PRAGMA data_version";
 
 /// Fails if another connection has the file open with a write-ahead log, as even an idle instance
 /// does.
-const READ_WITH_EXCLUSIVE_LOCK: &str =
+const PROBE_EXCLUSIVE_FILE_LOCK: &str =
     "PRAGMA locking_mode = EXCLUSIVE; SELECT COUNT(*) FROM sqlite_schema";
 
 /// How long to wait for another program to close the file.
@@ -74,7 +74,7 @@ impl Source {
     }
 
     /// Fails if the file has changed since it was opened, or if an instance has started on it.
-    pub(super) async fn close(mut self) -> anyhow::Result<()> {
+    pub(super) async fn close_and_ensure_unchanged(mut self) -> anyhow::Result<()> {
         self.detector.ensure_unchanged().await?;
         self.detector.connection.close().await?;
         self.reader.close().await?;
@@ -93,7 +93,7 @@ impl Source {
 
     /// Returns the highest id that the table has ever assigned, even if that row has since been
     /// deleted. Returns 0 if the table does not generate ids.
-    pub(super) async fn last_row_id(&mut self, table: &str) -> anyhow::Result<u64> {
+    pub(super) async fn highest_assigned_row_id(&mut self, table: &str) -> anyhow::Result<u64> {
         let number = sqlx::query_scalar(SELECT_LAST_ROW_ID).bind(table);
         Ok(number.fetch_one(&mut self.reader).await?)
     }
@@ -124,7 +124,7 @@ pub(super) fn read_batches<'a>(
     reader: &'a mut SqliteConnection,
     table: &'a CopiedTable,
 ) -> impl Stream<Item = Result<Vec<Cells>, StoreError>> + Unpin + 'a {
-    let rows = reader.fetch(AssertSqlSafe(table.select_all_sql()));
+    let rows = reader.fetch(AssertSqlSafe(table.select_all_from_source_sql()));
     let rows = rows.map(|row| table.parse_row(&Row::Sqlite(row?)));
     rows.chunks(ROWS_PER_BATCH)
         .map(|rows| rows.into_iter().collect())
@@ -138,7 +138,7 @@ async fn ensure_unused(file: &Path) -> anyhow::Result<()> {
         .busy_timeout(EXCLUSIVE_LOCK_TIMEOUT)
         .connect()
         .await?;
-    let read = connection.execute(READ_WITH_EXCLUSIVE_LOCK).await;
+    let read = connection.execute(PROBE_EXCLUSIVE_FILE_LOCK).await;
     connection.close().await?;
     match read.map_err(StoreError::from) {
         Ok(_) => {}
@@ -168,7 +168,7 @@ async fn check_schema(reader: &mut SqliteConnection, file: &Path) -> anyhow::Res
         }
         found => found?,
     };
-    let known = migrations::SQLITE.iter().count() as u64;
+    let known = migrations::SQLITE_MIGRATOR.iter().count() as u64;
     ensure!(
         found >= known,
         "the source's tables are from an older version; first run `stock migrate --database-url sqlite:{}`",

@@ -87,7 +87,7 @@ impl Cell {
 /// Lists the tables to copy, by running the migrations on an in-memory database.
 pub(super) async fn tables_to_copy() -> anyhow::Result<Vec<CopiedTable>> {
     let mut model = SqliteConnection::connect("sqlite::memory:").await?;
-    for migration in migrations::SQLITE.iter() {
+    for migration in migrations::SQLITE_MIGRATOR.iter() {
         model.execute(AssertSqlSafe(migration.sql.as_str())).await?;
     }
     let mut names: Vec<String> = sqlx::query_scalar(SELECT_TABLE_NAMES)
@@ -133,7 +133,7 @@ impl CopiedTable {
     }
 
     /// Builds the query that reads all of this table's rows from the source.
-    pub(super) fn select_all_sql(&self) -> String {
+    pub(super) fn select_all_from_source_sql(&self) -> String {
         let read = join_columns(&self.columns, Column::sqlite_expression);
         format!("SELECT {read} FROM `{}` AS t", self.name)
     }
@@ -151,7 +151,7 @@ impl CopiedTable {
     }
 
     /// Builds the query for the target's next page after the row `after`, or for its first page.
-    pub(super) fn page_statement<'a>(&self, after: Option<&'a Cells>) -> Statement<'a> {
+    pub(super) fn target_page_statement<'a>(&self, after: Option<&'a Cells>) -> Statement<'a> {
         let Some(row) = after else {
             return Statement::new(self.first_page, []);
         };

@@ -8,7 +8,7 @@ use anyhow::{Context as _, ensure};
 
 use super::ROWS_PER_BATCH;
 use super::tables::{Cells, CopiedTable, leak_sql};
-use crate::store::db::mysql::WRITE_GATE;
+use crate::store::db::mysql::FAIL_IF_READ_ONLY;
 use crate::store::db::statement::{Sql, Statement};
 use crate::store::schema::COPY_MARK_VERSION;
 use crate::store::{Store, StoreError};
@@ -41,12 +41,12 @@ impl<'a> Target<'a> {
     }
 
     /// Takes ownership of an unfinished copy's mark. Returns false if there is no mark.
-    pub(super) async fn take_over(&self) -> Result<bool, StoreError> {
+    pub(super) async fn take_over_copy_mark(&self) -> Result<bool, StoreError> {
         let statement = Statement::new(
             &TAKE_OVER_COPY_MARK,
             [self.run.into(), COPY_MARK_VERSION.into()],
         );
-        Ok(default_if_table_missing(self.store.execute(statement).await)? > 0)
+        Ok(default_if_table_missing(self.store.execute_in_transaction(statement).await)? > 0)
     }
 
     /// Deletes the rows of an unfinished copy, and then its mark. This uses `DELETE`, because
@@ -64,14 +64,18 @@ impl<'a> Target<'a> {
             // The table may be missing if an older version of this program began the copy.
             // `has_rows` returns false for a missing table, whereas DELETE would fail.
             while self.has_rows(table).await? {
-                self.write(&[Statement::new(delete, [])]).await?;
+                self.write_if_mark_is_ours(&[Statement::new(delete, [])])
+                    .await?;
             }
         }
-        self.finish().await
+        self.remove_copy_mark().await
     }
 
     /// Creates the tables and the mark. Changes nothing if the database is not empty.
-    pub(super) async fn prepare(&self, tables: &[CopiedTable]) -> anyhow::Result<()> {
+    pub(super) async fn create_tables_and_copy_mark(
+        &self,
+        tables: &[CopiedTable],
+    ) -> anyhow::Result<()> {
         for table in tables {
             ensure!(
                 !self.has_rows(table).await?,
@@ -84,19 +88,20 @@ impl<'a> Target<'a> {
             &INSERT_COPY_MARK,
             [COPY_MARK_VERSION.into(), self.run.into()],
         );
-        let marked = self.store.execute(mark).await;
+        let marked = self.store.execute_in_transaction(mark).await;
         marked.context("cannot mark the copy as unfinished")?;
         Ok(())
     }
 
     /// Removes the mark, so that instances can start.
-    pub(super) async fn finish(&self) -> anyhow::Result<()> {
+    pub(super) async fn remove_copy_mark(&self) -> anyhow::Result<()> {
         let unmark = Statement::new(&DELETE_COPY_MARK, [COPY_MARK_VERSION.into()]);
-        self.write(&[unmark]).await
+        self.write_if_mark_is_ours(&[unmark]).await
     }
 
     pub(super) async fn insert(&self, table: &CopiedTable, rows: &[Cells]) -> anyhow::Result<()> {
-        self.write(&table.insert_statements(rows)).await
+        self.write_if_mark_is_ours(&table.insert_statements(rows))
+            .await
     }
 
     /// Makes the table assign ids above `last`. Otherwise it could reuse the ids of pruned rows.
@@ -106,8 +111,10 @@ impl<'a> Target<'a> {
         last: u64,
     ) -> Result<(), StoreError> {
         let text = format!("ALTER TABLE `{}` AUTO_INCREMENT = {}", table.name, last + 1);
-        let mut session = self.store.reads.session().await?;
-        session.fetch_raw(format!("{WRITE_GATE};{text}")).await?;
+        let mut session = self.store.reads.acquire_session().await?;
+        session
+            .fetch_raw(format!("{FAIL_IF_READ_ONLY};{text}"))
+            .await?;
         session.return_to_pool();
         Ok(())
     }
@@ -118,17 +125,22 @@ impl<'a> Target<'a> {
         table: &CopiedTable,
         after: Option<&Cells>,
     ) -> Result<Vec<Cells>, StoreError> {
-        let mut session = self.store.reads.session().await?;
-        let rows = session.fetch_all(table.page_statement(after)).await?;
+        let mut session = self.store.reads.acquire_session().await?;
+        let rows = session
+            .fetch_all(table.target_page_statement(after))
+            .await?;
         session.return_to_pool();
         rows.iter().map(|row| table.parse_row(row)).collect()
     }
 
     /// Runs statements in a transaction, if this run still has the mark.
-    pub(super) async fn write(&self, statements: &[Statement<'_>]) -> anyhow::Result<()> {
+    pub(super) async fn write_if_mark_is_ours(
+        &self,
+        statements: &[Statement<'_>],
+    ) -> anyhow::Result<()> {
         let mut transaction = self.store.begin().await?;
         let lock = Statement::new(&LOCK_COPY_MARK, [COPY_MARK_VERSION.into(), self.run.into()]);
-        let marks = transaction.find(lock, |_| Ok(())).await?;
+        let marks = transaction.query_rows(lock, |_| Ok(())).await?;
         ensure!(
             !marks.is_empty(),
             "another `stock copy` has taken over the target"
@@ -143,7 +155,7 @@ impl<'a> Target<'a> {
 
     async fn has_rows(&self, table: &CopiedTable) -> Result<bool, StoreError> {
         let text = format!("SELECT 1 FROM `{}` LIMIT 1", table.name);
-        let mut session = self.store.reads.session().await?;
+        let mut session = self.store.reads.acquire_session().await?;
         let rows = default_if_table_missing(session.fetch_raw(text).await)?;
         session.return_to_pool();
         Ok(!rows.is_empty())

@@ -28,7 +28,7 @@ pub(crate) struct Restored {
 }
 
 /// Copies a database to a new file, without delaying its writers. Returns the number of records.
-pub(crate) async fn write(database: &Path, file: &Path) -> anyhow::Result<i64> {
+pub(crate) async fn write_backup(database: &Path, file: &Path) -> anyhow::Result<i64> {
     let file = std::path::absolute(file)?;
     for taken in ["", "-wal", "-journal"].map(|suffix| with_suffix(&file, suffix)) {
         ensure!(
@@ -37,7 +37,7 @@ pub(crate) async fn write(database: &Path, file: &Path) -> anyhow::Result<i64> {
             taken.display()
         );
     }
-    let copy = copy_beside(database, &file).await?;
+    let copy = snapshot_to_temp_file_beside(database, &file).await?;
     let records = verify_copy(&copy).await?;
     copy.persist_noclobber(&file)?;
     sync_folder(&file)?;
@@ -49,7 +49,7 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
     // Resolve symlinks, so that the restore replaces the target and not the link.
     let database = fs::canonicalize(database).or_else(|_| std::path::absolute(database))?;
     ensure!(!database.is_dir(), "the database is a folder");
-    let copy = copy_beside(file, &database).await?;
+    let copy = snapshot_to_temp_file_beside(file, &database).await?;
     let records = verify_copy(&copy).await?;
     if database.exists() {
         inherit_owner_and_mode(&copy, &database)
@@ -68,7 +68,7 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
 }
 
 /// Writes a consistent snapshot of `source` to a temporary file in the folder of `target`.
-async fn copy_beside(source: &Path, target: &Path) -> anyhow::Result<TempPath> {
+async fn snapshot_to_temp_file_beside(source: &Path, target: &Path) -> anyhow::Result<TempPath> {
     ensure!(source.is_file(), "there is no file {}", source.display());
     let folder = target.parent().context("the path has no file name")?;
     let copy = NamedTempFile::with_prefix_in(".stock-copy-", folder)

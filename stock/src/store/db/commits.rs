@@ -88,7 +88,7 @@ impl CommitTracker {
 
     /// Records that a transaction has been waiting a long time for a response. It may be waiting
     /// for its own commit, or be stuck behind one that hangs.
-    pub(super) fn note_slow(&self) {
+    pub(super) fn note_slow_transaction(&self) {
         let mut state = self.0.state.lock();
         if let CommitHealth::Finished(_) = state.health {
             state.health = CommitHealth::Unknown;
@@ -97,7 +97,7 @@ impl CommitTracker {
     }
 
     /// Notes that a write has failed for lack of space.
-    pub(in crate::store) fn note_full(&self) {
+    pub(in crate::store) fn note_disk_full(&self) {
         self.0.state.lock().health = CommitHealth::Full(Instant::now());
     }
 
@@ -113,7 +113,7 @@ impl CommitTracker {
 )]
 impl CommitTracker {
     /// Whether a trial commit is needed to find out if commits are finishing.
-    pub(in crate::store) fn needs_trial(&self) -> bool {
+    pub(in crate::store) fn needs_trial_commit(&self) -> bool {
         match self.0.state.lock().health {
             CommitHealth::Finished(at) => at.elapsed() >= HEALTHY_STATUS_TTL,
             CommitHealth::Full(at) => at.elapsed() >= DISK_FULL_STATUS_TTL,
@@ -147,12 +147,12 @@ impl CommitTracker {
     }
 
     /// Whether a write has run out of space, and none has succeeded since.
-    pub(in crate::store) fn is_full(&self) -> bool {
+    pub(in crate::store) fn is_disk_full(&self) -> bool {
         matches!(self.0.state.lock().health, CommitHealth::Full(_))
     }
 
     /// Resolves when a transaction has been slow since the previous call.
-    pub(in crate::store) async fn until_slow(&self) {
+    pub(in crate::store) async fn wait_for_slow_transaction(&self) {
         self.0.slow.notified().await;
     }
 }
@@ -178,7 +178,7 @@ impl DataLossSignal {
     /// Records which server a new connection reached, and reports possible data loss if the server
     /// has changed. The new server may lack the latest commits, and a cache knows about commits
     /// before the change feed does.
-    pub(super) fn note_server(&self, name: String) {
+    pub(super) fn report_if_server_changed(&self, name: String) {
         let mut server = self.server.lock();
         if server.as_ref().is_some_and(|previous| *previous != name) {
             self.report();
@@ -207,47 +207,47 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_trial_commit_is_due_a_minute_after_the_latest_trial_or_real_commit() {
         let commits = CommitTracker::default();
-        assert!(commits.needs_trial());
+        assert!(commits.needs_trial_commit());
         commits.note_finished_trial();
         advance(59 * SECOND).await;
-        assert!(!commits.needs_trial());
+        assert!(!commits.needs_trial_commit());
         commits.note_commit(entry(1));
         advance(59 * SECOND).await;
-        assert!(!commits.needs_trial());
+        assert!(!commits.needs_trial_commit());
         advance(SECOND).await;
-        assert!(commits.needs_trial());
+        assert!(commits.needs_trial_commit());
     }
 
     #[tokio::test(start_paused = true)]
     async fn after_a_slow_transaction_trial_commits_are_due_until_a_commit_finishes() {
         let commits = CommitTracker::default();
         commits.note_commit(entry(1));
-        assert!(commits.until_slow().now_or_never().is_none());
-        commits.note_slow();
-        assert!(commits.until_slow().now_or_never().is_some());
-        assert!(commits.needs_trial() && !commits.are_hanging());
+        assert!(commits.wait_for_slow_transaction().now_or_never().is_none());
+        commits.note_slow_transaction();
+        assert!(commits.wait_for_slow_transaction().now_or_never().is_some());
+        assert!(commits.needs_trial_commit() && !commits.are_hanging());
         commits.note_hanging_trial();
-        commits.note_slow();
-        assert!(commits.needs_trial() && commits.are_hanging());
+        commits.note_slow_transaction();
+        assert!(commits.needs_trial_commit() && commits.are_hanging());
         commits.note_commit(entry(2));
-        assert!(!commits.needs_trial() && !commits.are_hanging());
+        assert!(!commits.needs_trial_commit() && !commits.are_hanging());
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_full_disk_counts_until_a_real_commit_or_a_trial_two_minutes_later() {
         let commits = CommitTracker::default();
-        commits.note_full();
-        commits.note_slow();
+        commits.note_disk_full();
+        commits.note_slow_transaction();
         commits.note_finished_trial();
         advance(119 * SECOND).await;
-        assert!(commits.is_full() && !commits.needs_trial());
+        assert!(commits.is_disk_full() && !commits.needs_trial_commit());
         advance(SECOND).await;
-        assert!(commits.is_full() && commits.needs_trial());
+        assert!(commits.is_disk_full() && commits.needs_trial_commit());
         commits.note_finished_trial();
-        assert!(!commits.is_full());
-        commits.note_full();
+        assert!(!commits.is_disk_full());
+        commits.note_disk_full();
         commits.note_commit(entry(1));
-        assert!(!commits.is_full());
+        assert!(!commits.is_disk_full());
     }
 
     #[test]

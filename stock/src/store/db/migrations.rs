@@ -47,9 +47,9 @@ const ALL_MIGRATIONS: &[MigrationFiles] = &[
     migration_files!("0017_stock_facts"),
 ];
 
-pub(in crate::store) static MYSQL: LazyLock<Migrator> =
+pub(in crate::store) static MYSQL_MIGRATOR: LazyLock<Migrator> =
     LazyLock::new(|| migrator(|files| files.mysql));
-pub(in crate::store) static SQLITE: LazyLock<Migrator> =
+pub(in crate::store) static SQLITE_MIGRATOR: LazyLock<Migrator> =
     LazyLock::new(|| migrator(|files| files.sqlite));
 
 /// One migration in both dialects.
@@ -96,7 +96,7 @@ mod tests {
     /// an existing database.
     #[tokio::test]
     async fn the_embedded_migrations_match_the_migration_files() {
-        for (folder, built_in) in [("mysql", &*MYSQL), ("sqlite", &*SQLITE)] {
+        for (folder, built_in) in [("mysql", &*MYSQL_MIGRATOR), ("sqlite", &*SQLITE_MIGRATOR)] {
             let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
                 .join("migrations")
                 .join(folder);

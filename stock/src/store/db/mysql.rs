@@ -20,37 +20,37 @@ use sqlx::pool::PoolConnection;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
-use self::backoff::Backoff;
-use self::connect::{AccessMode, PoolPurpose, connect, connect_to_any_address};
+use self::backoff::HostCheckBackoff;
+use self::connect::{AccessMode, PoolPurpose, connect_outside_pools, connect_to_any_address};
 use self::hosts::HostFollower;
 use self::pool::HostPools;
 use self::status::ServerStatus;
 use self::topology::Topology;
 use super::commits::{CommitTracker, DataLossSignal};
 use super::url::MySqlUrl;
-use super::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
+use super::{DATABASE_RESPONSE_TIMEOUT, PING_TIMEOUT, with_timeout};
 use crate::store::{Access, DatabaseLock, StoreError};
 
 pub(in crate::store) use self::pool::Connections;
 pub(in crate::store) use self::server::durability_warnings;
-pub(in crate::store) use self::status::WRITE_GATE;
+pub(in crate::store) use self::status::FAIL_IF_READ_ONLY;
 
 /// Takes the lock for unlocking expired holds, without waiting if another instance has it.
-const TRY_EXPIRY_LOCK: &str = "SELECT GET_LOCK(CONCAT('sweep:', SHA2(DATABASE(), 224)), 0)";
+const TRY_HOLD_EXPIRY_LOCK: &str = "SELECT GET_LOCK(CONCAT('sweep:', SHA2(DATABASE(), 224)), 0)";
 
 /// How often to check which of a host name's addresses responds.
-const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const HOST_ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long new connections may use certificate files that were read earlier.
 const CERTIFICATE_RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The connections to the host in use, or the reason why no host is in use.
-type ChosenHost = Result<HostPools, StoreError>;
+type ChosenHostPools = Result<HostPools, StoreError>;
 
 /// A connection pool for one purpose, which follows whichever host is in use.
 #[derive(Debug)]
 pub(in crate::store) struct FailoverPool {
-    chosen: watch::Receiver<ChosenHost>,
+    chosen: watch::Receiver<ChosenHostPools>,
     purpose: PoolPurpose,
     access: Access,
     pub(super) commits: CommitTracker,
@@ -78,29 +78,29 @@ impl FailoverPool {
     }
 
     /// The driver's pool for the host that is in use now.
-    pub(in crate::store) fn pool(&self) -> Result<MySqlPool, StoreError> {
+    pub(in crate::store) fn current_host_pool(&self) -> Result<MySqlPool, StoreError> {
         Ok(self.connections(&self.chosen.borrow())?.pool)
     }
 
     /// Identifies the database by its server or cluster. Returns `None` while no host is in use.
-    pub(in crate::store) fn identity(&self) -> Option<String> {
+    pub(in crate::store) fn database_identity(&self) -> Option<String> {
         let chosen = self.chosen.borrow();
         Some(chosen.as_ref().ok()?.identity.clone())
     }
 
     /// How many connections can be in use at once.
-    pub(super) fn size(&self) -> u32 {
+    pub(super) fn connection_limit(&self) -> u32 {
         self.purpose.pool_size(self.access)
     }
 
     pub(super) async fn close(&self) {
         self.task.abort();
-        if let Ok(pool) = self.pool() {
+        if let Ok(pool) = self.current_host_pool() {
             pool.close().await;
         }
     }
 
-    fn connections(&self, chosen: &ChosenHost) -> Result<Connections, StoreError> {
+    fn connections(&self, chosen: &ChosenHostPools) -> Result<Connections, StoreError> {
         let pools = chosen.as_ref().map_err(StoreError::clone)?;
         Ok(pools.connections(self.purpose).clone())
     }
@@ -117,15 +117,25 @@ pub(super) async fn open(
     let commits = CommitTracker::default();
     let (chosen, follow) = if url.has_several_hosts() {
         let hosts = HostFollower::open(url, access, data_loss.clone()).await?;
-        (hosts.chosen(), hosts.follow(commits.clone()).boxed())
+        (
+            hosts.subscribe_to_chosen_host(),
+            hosts.monitor_and_switch_hosts(commits.clone()).boxed(),
+        )
     } else {
         let (mut connection, options) = connect_to_any_address(&url.options).await?;
         check_server(&mut connection).await?;
-        let status = with_timeout(DATABASE_TIMEOUT, ServerStatus::read(&mut connection)).await?;
+        let status = with_timeout(
+            DATABASE_RESPONSE_TIMEOUT,
+            ServerStatus::read(&mut connection),
+        )
+        .await?;
         connection.close().await?;
         let pools = HostPools::new(&options, &status, access, AccessMode::ReadWrite, data_loss);
         let (_, chosen) = watch::channel(Ok(pools.clone()));
-        (chosen, follow_address(url.clone(), pools).boxed())
+        (
+            chosen,
+            follow_responding_address(url.clone(), pools).boxed(),
+        )
     };
     let reload = reload_certificates(chosen.clone());
     let task = tokio::spawn(async {
@@ -143,9 +153,9 @@ pub(super) async fn open(
 
 /// Rejects a server that cannot work, and warns of one that is not supported.
 async fn check_server(connection: &mut MySqlConnection) -> Result<(), StoreError> {
-    let topology = with_timeout(DATABASE_TIMEOUT, Topology::read(connection)).await?;
+    let topology = with_timeout(DATABASE_RESPONSE_TIMEOUT, Topology::read(connection)).await?;
     server::check_version(&topology.version)?;
-    for warning in topology.warnings() {
+    for warning in topology.unsupported_setup_warnings() {
         tracing::warn!("this database server is not supported: {warning}");
     }
     Ok(())
@@ -163,18 +173,18 @@ pub(in crate::store) async fn migrate(server: &FailoverPool) -> Result<(), Store
 }
 
 /// Keeps the pools' new connections pointed at whichever address of the host name responds.
-async fn follow_address(url: MySqlUrl, pools: HostPools) {
+async fn follow_responding_address(url: MySqlUrl, pools: HostPools) {
     let host = url.options.get_host().trim_matches(['[', ']']);
     if host.parse::<IpAddr>().is_ok() {
         return;
     }
-    let mut backoff = Backoff::new(ADDRESS_CHECK_INTERVAL);
+    let mut backoff = HostCheckBackoff::new(HOST_ADDRESS_CHECK_INTERVAL);
     loop {
         tokio::time::sleep(backoff.pause()).await;
         let reached = connect_to_any_address(&url.options).await;
         backoff.note_result(reached.as_ref().err());
         if let Ok((connection, options)) = reached {
-            pools.connect_with(&options);
+            pools.set_options_for_new_connections(&options);
             let _ = with_timeout(PING_TIMEOUT, connection.close()).await;
         }
     }
@@ -182,7 +192,7 @@ async fn follow_address(url: MySqlUrl, pools: HostPools) {
 
 /// Lets the pools pick up a renewed CA or client certificate. The files are read only when a
 /// connection is opened.
-async fn reload_certificates(chosen: watch::Receiver<ChosenHost>) {
+async fn reload_certificates(chosen: watch::Receiver<ChosenHostPools>) {
     loop {
         tokio::time::sleep(CERTIFICATE_RELOAD_INTERVAL).await;
         if let Ok(pools) = &*chosen.borrow() {
@@ -193,12 +203,13 @@ async fn reload_certificates(chosen: watch::Receiver<ChosenHost>) {
 
 /// Takes the lock for unlocking expired holds. It uses a connection outside the pool, because the
 /// lock lasts as long as the connection.
-pub(in crate::store) async fn expiry_lock(
+pub(in crate::store) async fn try_hold_expiry_lock(
     pool: &MySqlPool,
 ) -> Result<Option<DatabaseLock>, StoreError> {
-    let mut connection = connect(&pool.connect_options()).await?;
-    let asked = sqlx::query_scalar::<_, Option<i64>>(TRY_EXPIRY_LOCK).fetch_one(&mut connection);
-    let granted = match with_timeout(DATABASE_TIMEOUT, asked).await {
+    let mut connection = connect_outside_pools(&pool.connect_options()).await?;
+    let asked =
+        sqlx::query_scalar::<_, Option<i64>>(TRY_HOLD_EXPIRY_LOCK).fetch_one(&mut connection);
+    let granted = match with_timeout(DATABASE_RESPONSE_TIMEOUT, asked).await {
         // Some clusters do not support named locks (`GET_LOCK`). Continue there as if the lock were
         // granted. That is safe, because the lock only keeps several instances from doing the same
         // work.

@@ -34,7 +34,7 @@ impl Pool {
     }
 
     /// Waits for a free connection.
-    pub(in crate::store) async fn session(&self) -> Result<Session, StoreError> {
+    pub(in crate::store) async fn acquire_session(&self) -> Result<Session, StoreError> {
         // Box these large futures. Otherwise the future of every request would reserve room for
         // them.
         Ok(match self {
@@ -49,7 +49,7 @@ impl Pool {
     }
 
     #[cfg(feature = "service")]
-    pub(in crate::store) fn commits(&self) -> &CommitTracker {
+    pub(in crate::store) fn commit_tracker(&self) -> &CommitTracker {
         match self {
             Self::MySql(server) => &server.commits,
             Self::Sqlite(_, commits) => commits,
@@ -57,9 +57,9 @@ impl Pool {
     }
 
     /// How many connections can be in use at once.
-    pub(in crate::store) fn size(&self) -> usize {
+    pub(in crate::store) fn connection_limit(&self) -> usize {
         let size = match self {
-            Self::MySql(server) => server.size(),
+            Self::MySql(server) => server.connection_limit(),
             Self::Sqlite(pool, _) => pool.options().get_max_connections(),
         };
         size as usize

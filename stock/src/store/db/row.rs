@@ -44,22 +44,25 @@ impl Row {
     ) -> Result<Option<u64>, StoreError> {
         let number = self.optional_signed(column)?;
         number
-            .map(|number| u64::try_from(number).map_err(|_| damaged_column(column, &number)))
+            .map(|number| u64::try_from(number).map_err(|_| damaged_column_error(column, &number)))
             .transpose()
     }
 
     pub(in crate::store) fn unsigned(&self, column: &str) -> Result<u64, StoreError> {
         self.optional_unsigned(column)?
-            .ok_or_else(|| damaged_column(column, &"NULL"))
+            .ok_or_else(|| damaged_column_error(column, &"NULL"))
     }
 
     pub(in crate::store) fn string(&self, column: &str) -> Result<String, StoreError> {
         self.optional_string(column)?
-            .ok_or_else(|| damaged_column(column, &"NULL"))
+            .ok_or_else(|| damaged_column_error(column, &"NULL"))
     }
 
     /// Reads a time that is given in microseconds since the Unix epoch.
-    pub(in crate::store) fn time(&self, column: &str) -> Result<Option<SystemTime>, StoreError> {
+    pub(in crate::store) fn time_from_unix_micros(
+        &self,
+        column: &str,
+    ) -> Result<Option<SystemTime>, StoreError> {
         Ok(self
             .optional_unsigned(column)?
             .map(|micros| UNIX_EPOCH + Duration::from_micros(micros)))
@@ -79,7 +82,7 @@ impl Row {
     }
 
     pub(in crate::store) fn id(&self, column: &str) -> Result<Id, StoreError> {
-        Id::new(self.unsigned(column)?).map_err(|error| damaged_column(column, &error))
+        Id::new(self.unsigned(column)?).map_err(|error| damaged_column_error(column, &error))
     }
 
     /// Reads levels from four columns, in this order: stock, available, locked and reserved.
@@ -92,12 +95,15 @@ impl Row {
             )
         };
         StockLevels::from_figures(stock, available, locked, reserved)
-            .ok_or_else(|| damaged_column(columns[0], &sum()))
+            .ok_or_else(|| damaged_column_error(columns[0], &sum()))
     }
 }
 
 /// Builds the error for a value that no version of this program would write.
-pub(in crate::store) fn damaged_column(column: &str, found: &dyn std::fmt::Display) -> StoreError {
+pub(in crate::store) fn damaged_column_error(
+    column: &str,
+    found: &dyn std::fmt::Display,
+) -> StoreError {
     StoreError::Damaged {
         reason: format!("{column}: {found}"),
     }

@@ -5,9 +5,9 @@
 //! would wait for it to become usable again, which may never happen.
 //!
 //! On MySQL and MariaDB, every write is part of a transaction. The transaction passes
-//! [`WRITE_GATE`] when it begins and again when it commits, in round trips that it needs anyway. If
-//! the caller has begun none, any statement but a `SELECT` gets a transaction of its own. Changes
-//! to the schema commit by themselves, so they pass the gate only before they run.
+//! [`FAIL_IF_READ_ONLY`] when it begins and again when it commits, in round trips that it needs
+//! anyway. If the caller has begun none, any statement but a `SELECT` gets a transaction of its
+//! own. Changes to the schema commit by themselves, so they pass the gate only before they run.
 
 mod exchange;
 
@@ -21,10 +21,10 @@ use sqlx::sqlite::Sqlite;
 
 pub(in crate::store) use self::exchange::Response;
 use super::commits::{CommitTracker, EntryId};
-use super::mysql::{Connections, WRITE_GATE};
+use super::mysql::{Connections, FAIL_IF_READ_ONLY};
 use super::row::Row;
 use super::statement::{Sql, Statement, micros};
-use super::{DATABASE_TIMEOUT, PING_TIMEOUT, literals, sqlite, with_timeout};
+use super::{DATABASE_RESPONSE_TIMEOUT, PING_TIMEOUT, literals, sqlite, with_timeout};
 use crate::store::StoreError;
 
 /// Begins a transaction on MySQL and MariaDB. The savepoint reveals a rollback by the server, which
@@ -40,7 +40,7 @@ const SELECT_NOW: Sql = Sql {
 /// Commits only the transaction that [`BEGIN_WITH_SAVEPOINT`] began. A server can roll one back
 /// without an error, as MariaDB does in a Galera cluster. The later statements then belong to a new
 /// transaction, which must not commit.
-const COMMIT_WITH_SAVEPOINT: &str = "RELEASE SAVEPOINT begun;COMMIT";
+const COMMIT_IF_SAVEPOINT_EXISTS: &str = "RELEASE SAVEPOINT begun;COMMIT";
 
 /// How long to wait for a rollback. After that the connection is closed, which also rolls back.
 const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -105,7 +105,7 @@ impl Session {
         self.is_transaction = true;
         if let PooledConnection::Sqlite(connection) = &mut self.driver {
             with_timeout(
-                DATABASE_TIMEOUT,
+                DATABASE_RESPONSE_TIMEOUT,
                 connection.execute(sqlite::BEGIN_IMMEDIATE),
             )
             .await?;
@@ -132,7 +132,7 @@ impl Session {
         if statements.is_empty() {
             return Ok(Vec::new());
         }
-        let watch = self.watch();
+        let watch = self.round_trip_watch();
         let responses = watch.await_response(self.send_with_retry(statements)).await;
         responses.inspect_err(|error| self.note_error(error))
     }
@@ -162,7 +162,7 @@ impl Session {
             PooledConnection::MySql(connection, _) if self.is_transaction => {
                 let prelude = is_first.then(|| {
                     if self.needs_writable_server {
-                        format!("{BEGIN_WITH_SAVEPOINT};{WRITE_GATE}")
+                        format!("{BEGIN_WITH_SAVEPOINT};{FAIL_IF_READ_ONLY}")
                     } else {
                         BEGIN_WITH_SAVEPOINT.to_owned()
                     }
@@ -214,7 +214,7 @@ impl Session {
     }
 
     /// The current time on the database's clock.
-    pub(in crate::store) async fn now(&mut self) -> Result<SystemTime, StoreError> {
+    pub(in crate::store) async fn database_time(&mut self) -> Result<SystemTime, StoreError> {
         let row = self.fetch_one(Statement::new(&SELECT_NOW, [])).await?;
         Ok(UNIX_EPOCH + Duration::from_micros(row.unsigned("micros")?))
     }
@@ -222,22 +222,24 @@ impl Session {
     /// Runs raw SQL outside a transaction, and returns all its rows. The SQL is not prepared, so it
     /// must not contain user input.
     ///
-    /// NOTE: SQL that writes must start with [`WRITE_GATE`].
+    /// NOTE: SQL that writes must start with [`FAIL_IF_READ_ONLY`].
     pub(in crate::store) async fn fetch_raw(
         &mut self,
         text: String,
     ) -> Result<Vec<Row>, StoreError> {
         self.has_sent_statement = true;
         let text = sqlx::AssertSqlSafe(text);
-        let watch = self.watch();
+        let watch = self.round_trip_watch();
         let found = async {
             Ok(match &mut self.driver {
                 PooledConnection::MySql(connection, _) => {
-                    let rows = with_timeout(DATABASE_TIMEOUT, connection.fetch_all(text)).await?;
+                    let rows =
+                        with_timeout(DATABASE_RESPONSE_TIMEOUT, connection.fetch_all(text)).await?;
                     rows.into_iter().map(Row::MySql).collect()
                 }
                 PooledConnection::Sqlite(connection) => {
-                    let rows = with_timeout(DATABASE_TIMEOUT, connection.fetch_all(text)).await?;
+                    let rows =
+                        with_timeout(DATABASE_RESPONSE_TIMEOUT, connection.fetch_all(text)).await?;
                     rows.into_iter().map(Row::Sqlite).collect()
                 }
             })
@@ -248,7 +250,7 @@ impl Session {
 
     /// Runs a query on MySQL or MariaDB that also sees uncommitted rows. Use this only outside a
     /// transaction.
-    pub(in crate::store) async fn fetch_uncommitted(
+    pub(in crate::store) async fn fetch_including_uncommitted(
         &mut self,
         statement: &Statement<'_>,
     ) -> Result<Vec<Row>, StoreError> {
@@ -267,26 +269,29 @@ impl Session {
 
     /// Ends the transaction that [`begin`](Self::begin) began.
     pub(in crate::store) async fn commit(self) -> Result<(), StoreError> {
-        self.commit_after(&[]).await
+        self.run_and_commit(&[]).await
     }
 
     /// Runs statements, and commits unless one of them fails. On MySQL and MariaDB that is one
     /// round trip.
-    pub(in crate::store) async fn commit_after(
+    pub(in crate::store) async fn run_and_commit(
         mut self,
         statements: &[Statement<'_>],
     ) -> Result<(), StoreError> {
         let text = if matches!(self.driver, PooledConnection::MySql(..)) {
             let texts = statements.iter().map(literals::inline_values);
-            Vec::from_iter(texts.chain([WRITE_GATE, COMMIT_WITH_SAVEPOINT].map(str::to_owned)))
-                .join(";")
+            Vec::from_iter(
+                texts.chain([FAIL_IF_READ_ONLY, COMMIT_IF_SAVEPOINT_EXISTS].map(str::to_owned)),
+            )
+            .join(";")
         } else {
             self.run(statements).await?;
             "COMMIT".to_owned()
         };
         let commits = self.commits.clone();
         let entry = self.entry.take();
-        self.end_transaction(text, DATABASE_TIMEOUT).await?;
+        self.end_transaction(text, DATABASE_RESPONSE_TIMEOUT)
+            .await?;
         if let Some(entry) = entry {
             commits.note_commit(entry);
         }
@@ -301,7 +306,7 @@ impl Session {
 
     async fn end_transaction(mut self, text: String, limit: Duration) -> Result<(), StoreError> {
         let text = sqlx::AssertSqlSafe(text);
-        let watch = self.watch();
+        let watch = self.round_trip_watch();
         let ended = async {
             match &mut self.driver {
                 // Send nothing if the transaction has run no statement, because the server does not
@@ -336,10 +341,10 @@ impl Session {
         }
     }
 
-    fn watch(&self) -> RoundTripWatch<impl Future<Output = StoreError> + use<>> {
+    fn round_trip_watch(&self) -> RoundTripWatch<impl Future<Output = StoreError> + use<>> {
         match &self.driver {
             PooledConnection::MySql(_, server) => RoundTripWatch {
-                abandoned: Some(server.abandoned()),
+                abandoned: Some(server.wait_until_abandoned()),
                 commits: self.is_transaction.then(|| self.commits.clone()),
             },
             PooledConnection::Sqlite(_) => RoundTripWatch {
@@ -351,10 +356,10 @@ impl Session {
 
     fn note_error(&self, error: &StoreError) {
         if let PooledConnection::MySql(_, server) = &self.driver {
-            server.last_rejection.note(error);
+            server.last_rejection.note_if_rejection(error);
         }
         if self.is_transaction && matches!(error, StoreError::Full(_)) {
-            self.commits.note_full();
+            self.commits.note_disk_full();
         }
     }
 }
@@ -377,7 +382,7 @@ impl<A: Future<Output = StoreError>> RoundTripWatch<A> {
         let report_delay = async {
             if let Some(commits) = self.commits {
                 tokio::time::sleep(SLOW_RESPONSE_THRESHOLD).await;
-                commits.note_slow();
+                commits.note_slow_transaction();
             }
             std::future::pending().await
         };
@@ -396,8 +401,8 @@ async fn write_and_commit(
     connection: &mut MySqlConnection,
     statements: &[Statement<'_>],
 ) -> Result<Vec<Response>, StoreError> {
-    let begin = format!("{BEGIN_WITH_SAVEPOINT};{WRITE_GATE}");
-    let commit = format!("{WRITE_GATE};{COMMIT_WITH_SAVEPOINT}");
+    let begin = format!("{BEGIN_WITH_SAVEPOINT};{FAIL_IF_READ_ONLY}");
+    let commit = format!("{FAIL_IF_READ_ONLY};{COMMIT_IF_SAVEPOINT_EXISTS}");
     let responses =
         exchange::send_inlined(connection, Some(&begin), statements, Some(commit)).await;
     // The caller may keep using a connection that still responds.

@@ -45,7 +45,7 @@ pub(in crate::store) async fn open(url: &SqliteUrl) -> Result<[SqlitePool; 2], S
         None => options,
     };
     // Open the writer before the readers, because it creates the file and turns WAL on.
-    let writer = open_writer(&options).await?;
+    let writer = open_write_pool(&options).await?;
     let readers = SqlitePoolOptions::new()
         .acquire_timeout(ACQUIRE_TIMEOUT)
         .max_connections(MAX_READ_CONNECTIONS);
@@ -64,7 +64,7 @@ pub(in crate::store) async fn open_read_only(url: &SqliteUrl) -> Result<SqlitePo
 
 /// Opens the write connection. SQLite does not wait for other processes while it enables WAL, so if
 /// several processes open a new file at once, all but one have to retry.
-async fn open_writer(options: &SqliteConnectOptions) -> Result<SqlitePool, StoreError> {
+async fn open_write_pool(options: &SqliteConnectOptions) -> Result<SqlitePool, StoreError> {
     let until = Instant::now() + BUSY_TIMEOUT;
     loop {
         let pool = SqlitePoolOptions::new()
@@ -109,10 +109,10 @@ async fn apply_migrations(
     let Some(first) = first else {
         // Call `run_direct` instead of `run`, because the compiler cannot prove that the future of
         // `run` is `Send`.
-        let compared = migrations::SQLITE.run_direct(None, connection, false);
+        let compared = migrations::SQLITE_MIGRATOR.run_direct(None, connection, false);
         return Ok(compared.await?);
     };
-    for migration in migrations::SQLITE.migrations.as_ref() {
+    for migration in migrations::SQLITE_MIGRATOR.migrations.as_ref() {
         if migration.version.cast_unsigned() < first {
             continue;
         }
@@ -135,7 +135,7 @@ async fn apply_migration(
 ) -> Result<(), StoreError> {
     let mut transaction = connection.begin_with(BEGIN_IMMEDIATE).await?;
     migrations::pause_at_failpoint("before", migration).await;
-    migrations::SQLITE
+    migrations::SQLITE_MIGRATOR
         .run_direct(Some(migration.version), &mut *transaction, false)
         .await?;
     migrations::pause_at_failpoint("during", migration).await;

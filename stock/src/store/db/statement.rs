@@ -54,8 +54,8 @@ macro_rules! unhex {
 
 pub(in crate::store) use {micros, unhex};
 
-/// A string in a set of [rows](Statement::bind_rows), serialized as hex. The statement decodes it
-/// with [`unhex`].
+/// A string in a set of [rows](Statement::bind_rows_as_json), serialized as hex. The statement
+/// decodes it with [`unhex`].
 #[derive(Debug, Clone, Copy)]
 pub(in crate::store) struct Hex<'a>(pub(in crate::store) &'a str);
 
@@ -136,7 +136,7 @@ pub(in crate::store) struct Statement<'a> {
 
 impl<'a> Statement<'a> {
     /// A statement with its first values. The others follow with [`bind`](Self::bind) and
-    /// [`bind_rows`](Self::bind_rows).
+    /// [`bind_rows_as_json`](Self::bind_rows_as_json).
     pub(in crate::store) fn new(
         sql: &'static Sql,
         values: impl IntoIterator<Item = Value<'a>>,
@@ -150,7 +150,7 @@ impl<'a> Statement<'a> {
 
     /// Reports a conflict unless the statement writes exactly `rows` rows. A different count means
     /// that a row has changed since it was read.
-    pub(in crate::store) fn must_write(mut self, rows: usize) -> Self {
+    pub(in crate::store) fn expect_rows_written(mut self, rows: usize) -> Self {
         self.must_write = Some(rows);
         self
     }
@@ -168,7 +168,7 @@ impl<'a> Statement<'a> {
 
     /// Binds any number of rows as a single value: a JSON array of arrays, which the database
     /// unpacks. Strings from users must be wrapped in [`Hex`].
-    pub(in crate::store) fn bind_rows<R: Serialize>(
+    pub(in crate::store) fn bind_rows_as_json<R: Serialize>(
         mut self,
         rows: impl IntoIterator<Item = R>,
     ) -> Self {
@@ -198,7 +198,7 @@ mod tests {
     fn rows_are_bound_to_a_statement_as_one_json_array() {
         const SQL: Sql = Sql::portable("?");
         let row = (7, Hex(r#"a"\ü"#), None::<u64>);
-        let statement = Statement::new(&SQL, []).bind_rows([&row, &row]);
+        let statement = Statement::new(&SQL, []).bind_rows_as_json([&row, &row]);
         let Value::Text(Some(json)) = &statement.values[0] else {
             panic!("{statement:?}")
         };

@@ -17,7 +17,7 @@ const PERCENT_ENCODING_ADVICE: &str = "in the user and the password, write / as 
 
 /// The parameters that the MySQL driver recognizes. It silently ignores any others, such as
 /// `ssl_mode=REQUIRED`.
-const MYSQL_PARAMETERS: &str = "charset, collation, socket, ssl-ca, ssl-cert, ssl-key, ssl-mode, sslca, sslcert, sslkey, \
+const KNOWN_MYSQL_URL_PARAMETERS: &str = "charset, collation, socket, ssl-ca, ssl-cert, ssl-key, ssl-mode, sslca, sslcert, sslkey, \
                                 sslmode, statement-cache-capacity, time-zone, timezone";
 
 /// A database this program can use. Neither `Debug` nor `Display` shows the password.
@@ -95,7 +95,7 @@ impl MySqlUrl {
     }
 
     /// The options of the driver for each host, in the order of the URL.
-    pub(crate) fn hosts(&self) -> Vec<MySqlConnectOptions> {
+    pub(crate) fn connect_options_per_host(&self) -> Vec<MySqlConnectOptions> {
         let first = || (*self.options).clone();
         let others = self.other_hosts.iter();
         let others = others.map(|(host, port)| first().host(host).port(*port));
@@ -254,11 +254,14 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
         return Err("it names no database".into());
     }
     for (name, _) in url.query_pairs() {
-        if !MYSQL_PARAMETERS.split(", ").any(|known| known == name) {
+        if !KNOWN_MYSQL_URL_PARAMETERS
+            .split(", ")
+            .any(|known| known == name)
+        {
             // Hide a name that contains `@`, because it may be a part of the password.
             let shown = if name.contains('@') { "" } else { &*name };
             return Err(format!(
-                "the parameter `{shown}` is unknown (supported: {MYSQL_PARAMETERS})"
+                "the parameter `{shown}` is unknown (supported: {KNOWN_MYSQL_URL_PARAMETERS})"
             ));
         }
     }

@@ -36,21 +36,21 @@ impl ChangeCursor {
             }
             gaps.push(gap);
         }
-        Some(Self::all(newest).without(&Self::from_ranges(gaps)))
+        Some(Self::all_up_to(newest).without(&Self::from_sorted_ranges(gaps)))
     }
 
     /// All numbers up to this one.
-    pub(super) fn all(newest: u64) -> Self {
-        Self::from_ranges(std::iter::once(1..newest + 1))
+    pub(super) fn all_up_to(newest: u64) -> Self {
+        Self::from_sorted_ranges(std::iter::once(1..newest + 1))
     }
 
     /// Builds a set from numbers that are already sorted.
-    pub(super) fn from_numbers(numbers: &[u64]) -> Self {
-        Self::from_ranges(numbers.iter().map(|&number| number..number + 1))
+    pub(super) fn from_sorted_numbers(numbers: &[u64]) -> Self {
+        Self::from_sorted_ranges(numbers.iter().map(|&number| number..number + 1))
     }
 
     /// Builds a set from ranges that are already sorted by their start.
-    pub(super) fn from_ranges(sorted: impl IntoIterator<Item = Range<u64>>) -> Self {
+    pub(super) fn from_sorted_ranges(sorted: impl IntoIterator<Item = Range<u64>>) -> Self {
         let mut ranges: Vec<Range<u64>> = Vec::new();
         for range in sorted.into_iter().filter(|range| !range.is_empty()) {
             match ranges.last_mut() {
@@ -76,7 +76,7 @@ impl ChangeCursor {
 
     /// The numbers that are missing below the newest one.
     pub(super) fn gaps(&self) -> Self {
-        Self::all(self.newest()).without(self)
+        Self::all_up_to(self.newest()).without(self)
     }
 
     pub(crate) fn contains(&self, number: u64) -> bool {
@@ -93,7 +93,7 @@ impl ChangeCursor {
     pub(super) fn union(&self, other: &Self) -> Self {
         let mut ranges = [&self.ranges[..], &other.ranges].concat();
         ranges.sort_by_key(|range| range.start);
-        Self::from_ranges(ranges)
+        Self::from_sorted_ranges(ranges)
     }
 
     /// Returns the numbers in this set that are not in `other`.
@@ -109,13 +109,13 @@ impl ChangeCursor {
             }
             left.push(start..range.end);
         }
-        Self::from_ranges(left)
+        Self::from_sorted_ranges(left)
     }
 
     /// Returns the numbers in this set up to and including `last`.
     pub(super) fn up_to(&self, last: u64) -> Self {
         let ranges = self.ranges.iter();
-        Self::from_ranges(ranges.map(|range| range.start..range.end.min(last + 1)))
+        Self::from_sorted_ranges(ranges.map(|range| range.start..range.end.min(last + 1)))
     }
 }
 
@@ -141,7 +141,7 @@ mod tests {
     /// The numbers from 1 to 6 whose bits are set.
     fn of_bits(bits: u64) -> ChangeCursor {
         let numbers: Vec<_> = (1..=6).filter(|n| bits & (1 << (n - 1)) != 0).collect();
-        ChangeCursor::from_numbers(&numbers)
+        ChangeCursor::from_sorted_numbers(&numbers)
     }
 
     #[test]
@@ -163,9 +163,9 @@ mod tests {
 
     #[test]
     fn a_feed_cursor_is_formatted_as_the_newest_id_and_the_gaps() {
-        assert_eq!(ChangeCursor::from_numbers(&[]).to_string(), "0");
+        assert_eq!(ChangeCursor::from_sorted_numbers(&[]).to_string(), "0");
         assert_eq!(
-            ChangeCursor::from_numbers(&[3, 4, 6]).to_string(),
+            ChangeCursor::from_sorted_numbers(&[3, 4, 6]).to_string(),
             "6,1-2,5-5"
         );
     }

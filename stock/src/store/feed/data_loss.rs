@@ -19,7 +19,7 @@ use crate::store::{Store, StoreError, facts};
 
 /// How far the skipped number is, at least, above any known number. No log grows that much between
 /// two reads of the head.
-const MIN_SKIP_DISTANCE: u64 = 1_000_000_000;
+const MIN_LOG_ID_JUMP_AFTER_LOSS: u64 = 1_000_000_000;
 
 /// Builds a query for an [`EntryFingerprint`], given the SQL that follows the table name.
 macro_rules! select_fingerprint {
@@ -39,19 +39,19 @@ macro_rules! select_fingerprint {
     };
 }
 
-const SELECT_NEWEST_ENTRY: Sql = select_fingerprint!("ORDER BY id DESC LIMIT 1");
+const SELECT_NEWEST_FINGERPRINT: Sql = select_fingerprint!("ORDER BY id DESC LIMIT 1");
 
-const SELECT_ENTRY_BY_ID: Sql = select_fingerprint!("WHERE id = ?");
+const SELECT_FINGERPRINT_BY_ID: Sql = select_fingerprint!("WHERE id = ?");
 
 /// Every release raises `pruned_version` when it prunes. The value 0 also means that nothing was
 /// pruned.
-const SELECT_RECORD_IF_PRUNED: Sql = Sql::portable(
+const SELECT_RECORD_IF_VERSION_PRUNED: Sql = Sql::portable(
     "SELECT id FROM product_stocks WHERE id = ? AND pruned_version >= ? AND pruned_version > 0",
 );
 
 /// Inserting an entry with an explicit id raises the table's auto-increment counter, on replicas
 /// too. `ALTER TABLE` would need an extra privilege.
-const INSERT_PLACEHOLDER_ENTRY: Sql = Sql::portable(
+const INSERT_ENTRY_TO_RAISE_AUTO_INCREMENT: Sql = Sql::portable(
     "INSERT INTO product_stock_logs (id, version, request_id, stock_id, variant_id, warehouse_id, position, action, quantity,
         before_stock, before_available, before_locked, before_reserved,
         after_stock, after_available, after_locked, after_reserved)
@@ -82,25 +82,31 @@ impl Store {
     /// Makes all cursors of the change feed invalid, after a restore that no instance has seen.
     #[cfg(feature = "service")]
     pub(crate) async fn invalidate_cursors(&self) -> Result<(), StoreError> {
-        self.skip_numbers(None).await
+        self.jump_log_numbers_ahead(None).await
     }
 
     /// Returns the stored head. If the log has lost changes since the last call, numbers are
     /// skipped first.
-    pub(super) async fn checked_head(&self, session: &mut Session) -> Result<FeedHead, StoreError> {
+    pub(super) async fn stored_head_after_loss_check(
+        &self,
+        session: &mut Session,
+    ) -> Result<FeedHead, StoreError> {
         let mut seen = self.log_watermark.lock().await;
         let mut head = self.stored_head(session).await?;
         // NOTE: read the newest log entry after `head`, which says how far consumers may read the
         // log. In the other order, `head` could include entries after `newest`, and the next call
         // would not notice if they were lost.
         let mut newest =
-            find_fingerprint(session, Statement::new(&SELECT_NEWEST_ENTRY, [])).await?;
-        if seen.is_lost(self, session, &head, newest).await? {
+            find_fingerprint(session, Statement::new(&SELECT_NEWEST_FINGERPRINT, [])).await?;
+        if seen
+            .has_log_lost_seen_entries(self, session, &head, newest)
+            .await?
+        {
             // Log entries that this process has seen are gone, for example after a restore. Make
             // the log's ids jump far ahead, so that no id is used twice. Do that before reporting
             // the loss: on a replica that merely lags, this write fails, so there is no false
             // alarm.
-            self.skip_numbers(Some(seen.number)).await?;
+            self.jump_log_numbers_ahead(Some(seen.number)).await?;
             tracing::error!(
                 "the database has gone back in time and lost changes; clearing the caches. \
                  Consumers of the change feed must start again with a new cursor"
@@ -108,7 +114,8 @@ impl Store {
             self.data_loss.report();
             *seen = LogWatermark::default();
             head = self.stored_head(session).await?;
-            newest = find_fingerprint(session, Statement::new(&SELECT_NEWEST_ENTRY, [])).await?;
+            newest =
+                find_fingerprint(session, Statement::new(&SELECT_NEWEST_FINGERPRINT, [])).await?;
         }
         seen.number = head.newest;
         seen.entry = newest.or(seen.entry);
@@ -117,9 +124,9 @@ impl Store {
 
     /// Makes the log's numbering jump far above every number handed out so far. Does nothing if
     /// another instance has already skipped past `seen`.
-    async fn skip_numbers(&self, seen: Option<u64>) -> Result<(), StoreError> {
-        let mut session = self.transactions.session().await?.begin().await?;
-        let ledger = if self.has_log_gaps() {
+    async fn jump_log_numbers_ahead(&self, seen: Option<u64>) -> Result<(), StoreError> {
+        let mut session = self.transactions.acquire_session().await?.begin().await?;
+        let ledger = if self.log_can_have_gaps() {
             Some(PruningLedger::lock(&mut session, &ChangeCursor::default()).await?)
         } else {
             None
@@ -128,18 +135,21 @@ impl Store {
             Some(ledger) => ledger.newest_pruned(),
             None => read_sqlite_head(&mut session).await?.pruned.newest(),
         };
-        if seen.is_some_and(|seen| noted >= seen + MIN_SKIP_DISTANCE / 2) {
+        if seen.is_some_and(|seen| noted >= seen + MIN_LOG_ID_JUMP_AFTER_LOSS / 2) {
             return session.rollback().await;
         }
         // Raise the log's next id far above all known ids, and at least to the current time in
         // microseconds. The time matters if the same backup is restored twice: the backup does not
         // know the ids that were used after the first restore, but the clock has passed them.
         let known = self.stored_head(&mut session).await?.newest;
-        let now = facts::since_epoch(session.now().await?).as_micros();
+        let now = facts::since_epoch(session.database_time().await?).as_micros();
         let now = u64::try_from(now).unwrap_or_default();
-        let skipped = now.max(known.max(seen.unwrap_or(0)) + MIN_SKIP_DISTANCE);
+        let skipped = now.max(known.max(seen.unwrap_or(0)) + MIN_LOG_ID_JUMP_AFTER_LOSS);
         let request_id = format!("skipped {skipped}");
-        let raise = Statement::new(&INSERT_PLACEHOLDER_ENTRY, [skipped.into(), skipped.into()]);
+        let raise = Statement::new(
+            &INSERT_ENTRY_TO_RAISE_AUTO_INCREMENT,
+            [skipped.into(), skipped.into()],
+        );
         let delete = Statement::new(&DELETE_PLACEHOLDER_ENTRY, [skipped.into()]);
         session
             .run(&[raise.bind(request_id.as_str()), delete])
@@ -159,18 +169,20 @@ impl FeedHead {
     /// Whether a cursor is from before a loss of changes. After a restore, the log jumps to one
     /// very large number, and marks it as pruned. Ordinary pruning marks the numbers right after
     /// the cursor. So a single, distant pruned number means a restore.
-    pub(crate) fn has_gone_back_since(&self, cursor: &ChangeCursor) -> bool {
+    pub(crate) fn was_restored_since(&self, cursor: &ChangeCursor) -> bool {
         let missed = self.pruned.without(cursor);
         missed.ranges().first().is_some_and(|first| {
             let is_single = first.end == first.start + 1;
-            is_single && first.start >= MIN_SKIP_DISTANCE && first.start > cursor.newest() + 1
+            is_single
+                && first.start >= MIN_LOG_ID_JUMP_AFTER_LOSS
+                && first.start > cursor.newest() + 1
         })
     }
 }
 
 impl LogWatermark {
     /// Whether the log has lost something that was seen, other than by pruning.
-    async fn is_lost(
+    async fn has_log_lost_seen_entries(
         &self,
         store: &Store,
         session: &mut Session,
@@ -186,14 +198,14 @@ impl LogWatermark {
         };
         if let Some(found) = find_fingerprint(
             session,
-            Statement::new(&SELECT_ENTRY_BY_ID, [entry.id.into()]),
+            Statement::new(&SELECT_FINGERPRINT_BY_ID, [entry.id.into()]),
         )
         .await?
         {
             return Ok(found != entry);
         }
         let record = Statement::new(
-            &SELECT_RECORD_IF_PRUNED,
+            &SELECT_RECORD_IF_VERSION_PRUNED,
             [entry.stock_id.into(), entry.version.into()],
         );
         if !session.fetch_all(record).await?.is_empty() {

@@ -13,8 +13,8 @@
 //!    transaction that can still commit has its row.
 //! 3. After that, a read with `SELECT_HEAD UNCOMMITTED` finds no row in the gap.
 //!
-//! The head has at most `MAX_GAPS` gaps, so that a cursor fits into a URL. Changes beyond any
-//! further gaps have to wait.
+//! The head has at most `MAX_GAPS_IN_HEAD` gaps, so that a cursor fits into a URL. Changes beyond
+//! any further gaps have to wait.
 //!
 //! Storing the head is a commit, which makes the head's entries durable. So an instance hands out a
 //! head only after it has stored that head itself, on the connection that read it. A read-only
@@ -23,7 +23,7 @@
 //! Each instance moves the head once a second, so a first cursor needs to read only a second's
 //! entries. While consumers wait, the instance moves it more often, once for all of them.
 
-use super::{ChangeCursor, FeedHead, MAX_GAPS, parse_number_set, pruned, writers};
+use super::{ChangeCursor, FeedHead, MAX_GAPS_IN_HEAD, parse_number_set, pruned, writers};
 use crate::failpoint::planted;
 use crate::store::StoreError;
 use crate::store::db::row::Row;
@@ -31,15 +31,15 @@ use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
 
 /// How many numbers are read at once.
-const NUMBERS_PER_QUERY: usize = 2_000;
+const LOG_NUMBERS_PER_QUERY: usize = 2_000;
 
 /// If the head is more than this many numbers behind, it skips entries older than a minute without
 /// reading them.
-const MAX_HEAD_BACKLOG: u64 = 100_000;
+const MAX_BACKLOG_BEFORE_SKIPPING_OLD: u64 = 100_000;
 
 /// How many times to try storing the head before reporting a conflict. Retries are needed because
 /// cluster nodes reject one of two simultaneous writes.
-const MAX_STORE_ATTEMPTS: u32 = 3;
+const MAX_HEAD_WRITE_ATTEMPTS: u32 = 3;
 
 const SELECT_HEAD: Sql = Sql::portable(
     "SELECT COALESCE((SELECT numbers FROM stock_feed WHERE name = 'head'), '0') AS head,
@@ -72,7 +72,7 @@ pub(super) async fn advance(
     earlier: &FeedHead,
 ) -> Result<FeedHead, StoreError> {
     let newest = stored.newest;
-    let decided = add_decided_numbers(session, stored.decided, newest).await?;
+    let decided = add_committed_and_unused_numbers(session, stored.decided, newest).await?;
     if decided != earlier.decided {
         store_head(session, &decided).await?;
     }
@@ -84,24 +84,28 @@ pub(super) async fn advance(
 }
 
 /// Adds the numbers up to `newest` that have a committed entry, and those that will never have one.
-async fn add_decided_numbers(
+async fn add_committed_and_unused_numbers(
     session: &mut Session,
     mut head: ChangeCursor,
     newest: u64,
 ) -> Result<ChangeCursor, StoreError> {
-    if newest - head.newest() > MAX_HEAD_BACKLOG {
+    if newest - head.newest() > MAX_BACKLOG_BEFORE_SKIPPING_OLD {
         let old = writers::find_minute_old_entry(session, head.newest() + 1, newest).await?;
-        head = ChangeCursor::all(old).without(&head.gaps()).union(&head);
+        head = ChangeCursor::all_up_to(old)
+            .without(&head.gaps())
+            .union(&head);
     }
     let mut written = None;
     loop {
-        let found = find_committed(session, &ChangeCursor::all(newest).without(&head)).await?;
-        let seen = head.union(&ChangeCursor::from_numbers(&found));
-        let next = seen.union(&find_unused_gaps(session, seen.gaps(), newest, &mut written).await?);
-        if next.gaps().ranges().len() > MAX_GAPS {
+        let found =
+            find_committed(session, &ChangeCursor::all_up_to(newest).without(&head)).await?;
+        let seen = head.union(&ChangeCursor::from_sorted_numbers(&found));
+        let next =
+            seen.union(&find_permanent_gaps(session, seen.gaps(), newest, &mut written).await?);
+        if next.gaps().ranges().len() > MAX_GAPS_IN_HEAD {
             return Ok(advance_within_gap_limit(head, &next));
         }
-        if found.len() < NUMBERS_PER_QUERY {
+        if found.len() < LOG_NUMBERS_PER_QUERY {
             return Ok(next);
         }
         head = next;
@@ -110,7 +114,7 @@ async fn add_decided_numbers(
 
 /// Returns the gaps that no transaction will fill. `written` caches the number up to which all
 /// inserts are known to have ended.
-async fn find_unused_gaps(
+async fn find_permanent_gaps(
     session: &mut Session,
     gaps: ChangeCursor,
     newest: u64,
@@ -129,17 +133,17 @@ async fn find_unused_gaps(
         let Some(first) = empty.ranges().first() else {
             return Ok(empty);
         };
-        *written.insert(writers::written_up_to(session, first.end, newest).await?)
+        *written.insert(writers::inserts_finished_up_to(session, first.end, newest).await?)
     };
     gaps_without_rows(session, &gaps.up_to(written)).await
 }
 
-/// Moves the head towards `next` as far as [`MAX_GAPS`] allows.
+/// Moves the head towards `next` as far as [`MAX_GAPS_IN_HEAD`] allows.
 fn advance_within_gap_limit(head: ChangeCursor, next: &ChangeCursor) -> ChangeCursor {
     let gaps = next.gaps();
-    let ends = gaps.ranges().iter().take(MAX_GAPS + 1).rev();
+    let ends = gaps.ranges().iter().take(MAX_GAPS_IN_HEAD + 1).rev();
     ends.map(|gap| head.union(&next.up_to(gap.start - 1)))
-        .find(|moved| moved.gaps().ranges().len() <= MAX_GAPS)
+        .find(|moved| moved.gaps().ranges().len() <= MAX_GAPS_IN_HEAD)
         .unwrap_or(head)
 }
 
@@ -154,7 +158,7 @@ async fn find_committed(
     if among.is_empty() {
         return Ok(Vec::new());
     }
-    let text = format!("{} LIMIT {NUMBERS_PER_QUERY}", select_ids_sql(among));
+    let text = format!("{} LIMIT {LOG_NUMBERS_PER_QUERY}", select_ids_sql(among));
     session
         .fetch_raw(text)
         .await?
@@ -181,7 +185,7 @@ async fn gaps_without_rows(
     let found: Vec<_> = found.iter().map(Row::row_id).collect::<Result<_, _>>()?;
     let below = |end: u64| found.partition_point(|number| *number < end);
     let gaps = gaps.ranges().iter().cloned();
-    Ok(ChangeCursor::from_ranges(
+    Ok(ChangeCursor::from_sorted_ranges(
         gaps.filter(|gap| below(gap.start) == below(gap.end)),
     ))
 }
@@ -207,7 +211,7 @@ async fn store_head(session: &mut Session, head: &ChangeCursor) -> Result<(), St
         let statement = Statement::new(&UPSERT_HEAD, [text.as_str().into(), text.as_str().into()]);
         match session.execute(statement).await {
             Ok(_) | Err(StoreError::ReadOnly(_)) => return Ok(()),
-            Err(StoreError::Conflict(_)) if attempt < MAX_STORE_ATTEMPTS => attempt += 1,
+            Err(StoreError::Conflict(_)) if attempt < MAX_HEAD_WRITE_ATTEMPTS => attempt += 1,
             Err(error) => return Err(error),
         }
     }
@@ -220,7 +224,7 @@ mod tests {
     #[test]
     fn the_feed_head_stops_advancing_at_the_gap_limit_and_loses_no_entry() {
         let every_other = |numbers: std::ops::Range<u64>| {
-            ChangeCursor::from_numbers(&numbers.step_by(2).collect::<Vec<_>>())
+            ChangeCursor::from_sorted_numbers(&numbers.step_by(2).collect::<Vec<_>>())
         };
         let next = every_other(1..1_000);
         let moved = advance_within_gap_limit(ChangeCursor::default(), &next);
@@ -228,7 +232,7 @@ mod tests {
 
         let head = every_other(2_000..2_300);
         let moved = advance_within_gap_limit(head.clone(), &head.union(&next));
-        assert_eq!(moved.gaps().ranges().len(), MAX_GAPS);
+        assert_eq!(moved.gaps().ranges().len(), MAX_GAPS_IN_HEAD);
         assert_eq!(moved, head.union(&next.up_to(101)));
     }
 }

@@ -5,7 +5,7 @@
 //! So numbers that leave the log unrecorded count as pruned, unless the records' versions show that
 //! no entry is missing.
 
-use super::{ChangeCursor, MAX_GAPS, parse_number_set};
+use super::{ChangeCursor, MAX_GAPS_IN_HEAD, parse_number_set};
 use crate::domain::operation::MAX_INTEGER;
 use crate::store::StoreError;
 use crate::store::db::session::Session;
@@ -13,7 +13,7 @@ use crate::store::db::statement::{Sql, Statement};
 
 /// If the log spans more numbers than this, its entries are not counted, and unrecorded numbers are
 /// assumed to be pruned.
-const MAX_COUNTED_LOG_SPAN: u64 = 100_000;
+const MAX_LOG_SPAN_FOR_COUNTING_ENTRIES: u64 = 100_000;
 
 /// This is a single statement, so that the ledger and the log's oldest and newest ids come from the
 /// same snapshot.
@@ -26,14 +26,14 @@ const SELECT_LEDGER: Sql = Sql::portable(
 
 /// Counts the deleted entries that are missing from the ledger, given that one entry was written
 /// for each version of a record, starting at 0.
-const COUNT_UNACCOUNTED_ENTRIES: Sql = Sql::portable(
+const COUNT_UNRECORDED_DELETIONS: Sql = Sql::portable(
     "SELECT CAST((SELECT COALESCE(SUM(version + 1), 0) FROM product_stocks)
         - (SELECT COUNT(*) FROM product_stock_logs)
         - COALESCE((SELECT removed FROM stock_feed WHERE name = 'pruned'), 0) AS SIGNED) AS entries",
 );
 
 /// Creates the row if it is missing, and locks it.
-const LOCK_LEDGER: Sql = Sql::portable(
+const CREATE_OR_LOCK_LEDGER: Sql = Sql::portable(
     "INSERT INTO stock_feed (name) VALUES ('pruned') ON DUPLICATE KEY UPDATE name = name",
 );
 
@@ -61,13 +61,16 @@ pub(super) async fn read_pruned_numbers(
     head: &ChangeCursor,
 ) -> Result<ChangeCursor, StoreError> {
     let mut ledger = PruningLedger::read(session).await?;
-    if ledger.reconcile(session, head).await? {
+    if ledger.reconcile_unrecorded_deletions(session, head).await? {
         let stored = async {
-            session.execute(Statement::new(&LOCK_LEDGER, [])).await?;
-            ledger.write(session).await
+            session
+                .execute(Statement::new(&CREATE_OR_LOCK_LEDGER, []))
+                .await?;
+            ledger.write_if_unchanged(session).await
         };
-        // `reconcile` has updated the list of pruned log ids, so try to save it. Ignore a read-only
-        // server or a conflict, because the next call can compute the same update again.
+        // `reconcile_unrecorded_deletions` has updated the list of pruned log ids, so try to save
+        // it. Ignore a read-only server or a conflict, because the next call can compute
+        // the same update again.
         match stored.await {
             Ok(()) | Err(StoreError::ReadOnly(_) | StoreError::Conflict(_)) => {}
             Err(error) => return Err(error),
@@ -82,9 +85,11 @@ impl PruningLedger {
         session: &mut Session,
         head: &ChangeCursor,
     ) -> Result<Self, StoreError> {
-        session.execute(Statement::new(&LOCK_LEDGER, [])).await?;
+        session
+            .execute(Statement::new(&CREATE_OR_LOCK_LEDGER, []))
+            .await?;
         let mut ledger = Self::read(session).await?;
-        ledger.reconcile(session, head).await?;
+        ledger.reconcile_unrecorded_deletions(session, head).await?;
         Ok(ledger)
     }
 
@@ -97,11 +102,19 @@ impl PruningLedger {
         numbers: &[u64],
         deleted: u64,
     ) -> Result<(), StoreError> {
-        self.pruned = self.pruned.union(&ChangeCursor::from_numbers(numbers));
+        self.pruned = self
+            .pruned
+            .union(&ChangeCursor::from_sorted_numbers(numbers));
         // The pruned log ids are stored as ranges, and each id that was never used leaves a gap
-        // between two ranges. Keep only the newest `MAX_GAPS` gaps, and count the older ones as
-        // pruned, so that the stored list stays short.
-        if let Some(gap) = self.pruned.gaps().ranges().iter().nth_back(MAX_GAPS) {
+        // between two ranges. Keep only the newest `MAX_GAPS_IN_HEAD` gaps, and count the older
+        // ones as pruned, so that the stored list stays short.
+        if let Some(gap) = self
+            .pruned
+            .gaps()
+            .ranges()
+            .iter()
+            .nth_back(MAX_GAPS_IN_HEAD)
+        {
             self.pruned = self.pruned.union(&head.up_to(gap.end - 1));
         }
         self.removed += deleted;
@@ -114,16 +127,16 @@ impl PruningLedger {
             numbers.first() == self.oldest.as_ref() && deleted == numbers.len() as u64;
         if is_undisturbed {
             let rest = Self::read(session).await?;
-            self.checked = self.checked.union(&rest.below_oldest(head));
+            self.checked = self.checked.union(&rest.numbers_below_oldest_entry(head));
             if rest.oldest.is_none() && head.gaps().is_empty() {
                 // The log is now empty. Older versions of this program delete entries without
                 // counting them in `removed`, so add those entries to the count. Their ids are in
                 // `pruned` by now.
-                let unaccounted = count_unaccounted(session).await?;
+                let unaccounted = count_unrecorded_deletions(session).await?;
                 self.removed = rest.removed.saturating_add_signed(unaccounted);
             }
         }
-        self.write(session).await
+        self.write_if_unchanged(session).await
     }
 
     /// The largest number that counts as pruned.
@@ -138,9 +151,9 @@ impl PruningLedger {
         session: &mut Session,
         skipped: u64,
     ) -> Result<(), StoreError> {
-        self.pruned = ChangeCursor::from_numbers(&[skipped]);
-        self.checked = ChangeCursor::all(skipped);
-        self.write(session).await
+        self.pruned = ChangeCursor::from_sorted_numbers(&[skipped]);
+        self.checked = ChangeCursor::all_up_to(skipped);
+        self.write_if_unchanged(session).await
     }
 
     async fn read(session: &mut Session) -> Result<Self, StoreError> {
@@ -159,31 +172,33 @@ impl PruningLedger {
 
     /// Accounts for the numbers that have left the log without being recorded. Returns whether
     /// there were any.
-    async fn reconcile(
+    async fn reconcile_unrecorded_deletions(
         &mut self,
         session: &mut Session,
         head: &ChangeCursor,
     ) -> Result<bool, StoreError> {
-        let below = self.below_oldest(head);
+        let below = self.numbers_below_oldest_entry(head);
         let new = below.without(&self.checked);
         if new.is_empty() {
             return Ok(false);
         }
         let span = self.newest.unwrap_or(0) - self.oldest.unwrap_or(0);
-        if span > MAX_COUNTED_LOG_SPAN || count_unaccounted(session).await? > 0 {
+        if span > MAX_LOG_SPAN_FOR_COUNTING_ENTRIES
+            || count_unrecorded_deletions(session).await? > 0
+        {
             self.pruned = self.pruned.union(&below);
         }
         self.checked = self.checked.union(&below);
         Ok(true)
     }
 
-    fn below_oldest(&self, head: &ChangeCursor) -> ChangeCursor {
+    fn numbers_below_oldest_entry(&self, head: &ChangeCursor) -> ChangeCursor {
         let last = self.oldest.map(|oldest| oldest.saturating_sub(1));
         head.up_to(last.unwrap_or(MAX_INTEGER))
     }
 
     /// Writes the row, unless another session has written it since it was read.
-    async fn write(&self, session: &mut Session) -> Result<(), StoreError> {
+    async fn write_if_unchanged(&self, session: &mut Session) -> Result<(), StoreError> {
         let (pruned, checked) = (self.pruned.to_string(), self.checked.to_string());
         let statement = Statement::new(
             &UPDATE_LEDGER,
@@ -195,9 +210,9 @@ impl PruningLedger {
     }
 }
 
-async fn count_unaccounted(session: &mut Session) -> Result<i64, StoreError> {
+async fn count_unrecorded_deletions(session: &mut Session) -> Result<i64, StoreError> {
     let row = session
-        .fetch_one(Statement::new(&COUNT_UNACCOUNTED_ENTRIES, []))
+        .fetch_one(Statement::new(&COUNT_UNRECORDED_DELETIONS, []))
         .await?;
     Ok(row.optional_signed("entries")?.unwrap_or_default())
 }

@@ -14,7 +14,7 @@ use crate::store::db::statement::{Sql, Statement};
 
 /// How long to wait for inserts by other database users, which the process list shows only with the
 /// `PROCESS` privilege.
-const HIDDEN_INSERT_GRACE_PERIOD: Duration = Duration::from_millis(100);
+const OTHER_USERS_INSERT_GRACE_PERIOD: Duration = Duration::from_millis(100);
 
 /// How many times to read the process list before leaving the gaps for the next call.
 const MAX_PROCESS_LIST_POLLS: u32 = 10;
@@ -54,7 +54,7 @@ enum ServerRole {
 /// Returns a number below which every entry that will ever commit has already been inserted into
 /// the log. The result is either 0 or between `first` and `newest`. The entry `newest` must have
 /// been committed before the call.
-pub(super) async fn written_up_to(
+pub(super) async fn inserts_finished_up_to(
     session: &mut Session,
     first: u64,
     newest: u64,
@@ -65,7 +65,7 @@ pub(super) async fn written_up_to(
         // that in the database.
         ServerRole::ReadOnly => Ok(0),
         ServerRole::ClusterNode => find_minute_old_entry(session, first, newest).await,
-        ServerRole::Primary => match inserts_have_ended(session).await {
+        ServerRole::Primary => match wait_briefly_for_log_inserts(session).await {
             Ok(true) => Ok(newest),
             Ok(false) => Ok(0),
             Err(error @ (StoreError::Other(_) | StoreError::MissingTable(_))) => {
@@ -119,8 +119,8 @@ async fn read_role(session: &mut Session) -> Result<ServerRole, StoreError> {
 
 /// Waits a moment for the statements that are adding log entries. Returns whether all of them have
 /// ended.
-async fn inserts_have_ended(session: &mut Session) -> Result<bool, StoreError> {
-    tokio::time::sleep(HIDDEN_INSERT_GRACE_PERIOD).await;
+async fn wait_briefly_for_log_inserts(session: &mut Session) -> Result<bool, StoreError> {
+    tokio::time::sleep(OTHER_USERS_INSERT_GRACE_PERIOD).await;
     let mut running = inserting_sessions(session).await?;
     for _ in 1..MAX_PROCESS_LIST_POLLS {
         if running.is_empty() {

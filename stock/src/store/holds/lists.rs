@@ -81,11 +81,12 @@ impl Store {
         before: Option<u64>,
         size: PageSize,
     ) -> Result<Page<Hold>, StoreError> {
-        self.holds_in_warehouse(order_id, None, before, size).await
+        self.order_holds_in_warehouse(order_id, None, before, size)
+            .await
     }
 
     /// Like [`holds`](Self::holds), but limited to one warehouse if `warehouse_id` is set.
-    pub(crate) async fn holds_in_warehouse(
+    pub(crate) async fn order_holds_in_warehouse(
         &self,
         order_id: &OrderId,
         warehouse_id: Option<Id>,
@@ -98,7 +99,7 @@ impl Store {
     }
 
     /// Returns a page of the open holds of the record with id `stock_id`.
-    pub(crate) async fn open_holds(
+    pub(crate) async fn open_holds_of_record(
         &self,
         stock_id: u64,
         before: Option<u64>,
@@ -115,7 +116,7 @@ impl Store {
         size: PageSize,
     ) -> Result<Page<Hold>, StoreError> {
         let statement = statement.bind(before.unwrap_or(MAX_INTEGER));
-        self.find_page(statement, size, parse_hold, |hold| {
+        self.query_page(statement, size, parse_hold, |hold| {
             hold.id.unwrap_or_default()
         })
         .await
@@ -129,7 +130,7 @@ impl Store {
         size: PageSize,
     ) -> Result<Page<Hold>, StoreError> {
         let statement = Statement::new(&SELECT_DUE_HOLDS_BY_ID, [after.unwrap_or(0).into()]);
-        self.find_page(statement, size, parse_hold, |hold| {
+        self.query_page(statement, size, parse_hold, |hold| {
             hold.id.unwrap_or_default()
         })
         .await
@@ -148,7 +149,7 @@ impl Store {
             &SELECT_DUE_HOLDS,
             [micros, micros, id, size].map(Into::into),
         );
-        let items = self.find(statement, parse_hold).await?;
+        let items = self.query_rows(statement, parse_hold).await?;
         let is_full = items.len() as u64 == size;
         let next = items.last().filter(|_| is_full).and_then(due_cursor);
         Ok(DueHolds { items, next })

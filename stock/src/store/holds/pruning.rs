@@ -22,7 +22,7 @@ const SELECT_HOLD_AGES: Sql = Sql {
 
 /// Returns one row per order: the order's id if any of its holds is open or has changed since the
 /// cutoff, and NULL otherwise.
-const SELECT_ORDERS_IN_USE: Sql = Sql {
+const SELECT_OPEN_OR_RECENT_ORDERS: Sql = Sql {
     mysql: concat!("SELECT (SELECT order_id FROM stock_holds FORCE INDEX (stock_holds_order)
             WHERE (state = 'open' OR updated_at >= '1970-01-01' + INTERVAL ? MICROSECOND)
                 AND order_id = ", unhex!(ascii, "k.o"), " LIMIT 1) AS order_id
@@ -34,7 +34,7 @@ const SELECT_ORDERS_IN_USE: Sql = Sql {
 };
 
 /// Deletes the holds of the given orders that have been closed since before the cutoff.
-const DELETE_CLOSED_HOLDS: Sql = Sql {
+const DELETE_LONG_CLOSED_HOLDS: Sql = Sql {
     mysql: concat!("DELETE stock_holds
         FROM (SELECT o FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS listed
             ORDER BY o LIMIT 1000000) AS k
@@ -62,17 +62,20 @@ impl Store {
         loop {
             let values = [before, before, last, size.get().into()].map(Into::into);
             let ages = Statement::new(&SELECT_HOLD_AGES, values);
-            let ages = self.find(ages, HoldAge::from_row).await?;
+            let ages = self.query_rows(ages, HoldAge::from_row).await?;
             let long_closed = ages.iter().filter(|age| age.is_long_closed);
             let mut orders: BTreeSet<_> = long_closed.map(|age| &age.order_id).collect();
             orders.retain(|order_id| !kept.contains(*order_id));
             if !orders.is_empty() {
                 let in_use = self
-                    .find(select_orders_in_use(&orders, before), parse_order_in_use)
+                    .query_rows(
+                        select_open_or_recent_orders(&orders, before),
+                        parse_open_or_recent_order,
+                    )
                     .await?;
                 kept.extend(in_use.into_iter().flatten());
                 orders.retain(|order_id| !kept.contains(*order_id));
-                match self.delete_orders(&orders, before).await {
+                match self.delete_orders_if_all_unused(&orders, before).await {
                     // Leave these orders to the next pass, because a request is using one of them.
                     Err(StoreError::Conflict(_)) => {}
                     deleted => removed += deleted?,
@@ -89,7 +92,7 @@ impl Store {
 
     /// Removes the holds and the customers of these orders. If a request has used one of them
     /// meanwhile, all are left to the next pass. Returns how many holds were removed.
-    async fn delete_orders(
+    async fn delete_orders_if_all_unused(
         &self,
         orders: &BTreeSet<&OrderId>,
         before: u64,
@@ -100,13 +103,16 @@ impl Store {
         let mut transaction = self.begin().await?;
         // NOTE: delete the customer rows before the holds. A request locks them in that order too,
         // so the two cannot deadlock.
-        let customers = customers::delete(orders.iter().copied());
+        let customers = customers::delete_statement(orders.iter().copied());
         transaction.session.execute(customers).await?;
-        let delete = Statement::new(&DELETE_CLOSED_HOLDS, [])
-            .bind_rows(orders.iter().map(|order_id| [Hex(order_id.as_str())]))
+        let delete = Statement::new(&DELETE_LONG_CLOSED_HOLDS, [])
+            .bind_rows_as_json(orders.iter().map(|order_id| [Hex(order_id.as_str())]))
             .bind(before);
         let removed = transaction.session.execute(delete).await?;
-        let used = transaction.find(select_orders_in_use(orders, before), parse_order_in_use);
+        let used = transaction.query_rows(
+            select_open_or_recent_orders(orders, before),
+            parse_open_or_recent_order,
+        );
         if used.await?.iter().any(Option::is_some) {
             transaction.rollback().await;
             return Ok(0);
@@ -116,12 +122,12 @@ impl Store {
     }
 }
 
-fn select_orders_in_use(orders: &BTreeSet<&OrderId>, before: u64) -> Statement<'static> {
+fn select_open_or_recent_orders(orders: &BTreeSet<&OrderId>, before: u64) -> Statement<'static> {
     let orders = orders.iter().map(|order_id| [Hex(order_id.as_str())]);
-    Statement::new(&SELECT_ORDERS_IN_USE, [before.into()]).bind_rows(orders)
+    Statement::new(&SELECT_OPEN_OR_RECENT_ORDERS, [before.into()]).bind_rows_as_json(orders)
 }
 
-fn parse_order_in_use(row: &Row) -> Result<Option<OrderId>, StoreError> {
+fn parse_open_or_recent_order(row: &Row) -> Result<Option<OrderId>, StoreError> {
     Ok(row.optional_string("order_id")?.map(OrderId::new_unchecked))
 }
 

@@ -22,7 +22,7 @@ const MAX_HOLDS_OF_SMALL_ORDER: usize = 200;
 const MAX_HOLDS_PER_SHARED_QUERY: usize = 2 * MAX_ORDER_RECORDS;
 
 /// The factor by which the row limit grows if many small orders exceed it together.
-const LIMIT_GROWTH_FACTOR: usize = 4;
+const LIMIT_GROWTH_WHEN_EXCEEDED: usize = 4;
 
 const SELECT_HOLDS_OF_ORDERS: Sql = select_hold_rows!(
     concat!(
@@ -38,7 +38,7 @@ const SELECT_HOLDS_OF_ORDERS: Sql = select_hold_rows!(
 );
 
 /// Selects the holds for pairs of order and variant, in all warehouses.
-const SELECT_HOLDS_OF_VARIANTS: Sql = select_hold_rows!(
+const SELECT_HOLDS_BY_ORDER_AND_VARIANT: Sql = select_hold_rows!(
     concat!("JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]', v BIGINT PATH '$[1]')) AS k
         STRAIGHT_JOIN product_stocks AS r FORCE INDEX (product_stocks_key) ON r.variant_id = k.v
         STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order)
@@ -59,17 +59,19 @@ macro_rules! select_holds_of_order {
     };
 }
 
-const SELECT_OPEN_HOLDS: Sql =
+const SELECT_OPEN_HOLDS_OF_ORDER: Sql =
     select_holds_of_order!("WHERE h.order_id = ? AND lapsed = 0 AND state = 'open'");
-const SELECT_LAPSED_HOLDS: Sql = select_holds_of_order!("WHERE h.order_id = ? AND lapsed > 0");
+const SELECT_LAPSED_HOLDS_OF_ORDER: Sql =
+    select_holds_of_order!("WHERE h.order_id = ? AND lapsed > 0");
 
 /// This has to scan all holds of the order, so only replacements and cancellations use it.
-const SELECT_HOLDS_WITH_LOSSES: Sql =
+const SELECT_LOST_OR_REPLACED_HOLDS: Sql =
     select_holds_of_order!("WHERE h.order_id = ? AND (lost > 0 OR replaced > 0)");
 
 /// Reads one hold of the order, preferring a closed hold. The row names the order's customer, and a
 /// closed hold shows that not all holds have expired.
-const SELECT_SAMPLE_HOLD: Sql = select_holds_of_order!("WHERE h.order_id = ? LIMIT 1");
+const SELECT_ONE_HOLD_PREFERRING_CLOSED: Sql =
+    select_holds_of_order!("WHERE h.order_id = ? LIMIT 1");
 
 /// Builds the queries for the holds that a set of requests needs.
 pub(in crate::store) struct HoldSearch<'a> {
@@ -135,16 +137,16 @@ impl<'a> HoldSearch<'a> {
             let of_order = |sql| Statement::new(sql, [order_id.as_str().into()]);
             statements.extend(
                 [
-                    &SELECT_SAMPLE_HOLD,
-                    &SELECT_OPEN_HOLDS,
-                    &SELECT_LAPSED_HOLDS,
+                    &SELECT_ONE_HOLD_PREFERRING_CLOSED,
+                    &SELECT_OPEN_HOLDS_OF_ORDER,
+                    &SELECT_LAPSED_HOLDS_OF_ORDER,
                 ]
                 .map(of_order),
             );
             statements.extend(
                 replaced_or_cancelled
                     .contains(order_id)
-                    .then(|| of_order(&SELECT_HOLDS_WITH_LOSSES)),
+                    .then(|| of_order(&SELECT_LOST_OR_REPLACED_HOLDS)),
             );
         }
         variants.retain(|(order_id, _)| self.large.contains(order_id));
@@ -152,7 +154,9 @@ impl<'a> HoldSearch<'a> {
             let rows = variants.iter();
             let rows =
                 rows.map(|(order_id, variant_id)| (Hex(order_id.as_str()), variant_id.get()));
-            statements.push(Statement::new(&SELECT_HOLDS_OF_VARIANTS, []).bind_rows(rows));
+            statements.push(
+                Statement::new(&SELECT_HOLDS_BY_ORDER_AND_VARIANT, []).bind_rows_as_json(rows),
+            );
         }
         statements
     }
@@ -160,7 +164,7 @@ impl<'a> HoldSearch<'a> {
     /// Checks the result of the query for small orders. Returns true if it exceeded the limit, so
     /// that the caller must search again. Then some orders count as large from now on, or else the
     /// limit grows.
-    pub(in crate::store) fn narrow(&mut self, found: &[HoldRow]) -> bool {
+    pub(in crate::store) fn adjust_if_limit_exceeded(&mut self, found: &[HoldRow]) -> bool {
         if found.len() <= self.limit {
             return false;
         }
@@ -181,7 +185,7 @@ impl<'a> HoldSearch<'a> {
             |id: &&OrderId| !whole.contains(id) || counts.get(id) > Some(&MAX_HOLDS_OF_SMALL_ORDER);
         let large: Vec<_> = self.small.iter().copied().filter(is_large).collect();
         if large.is_empty() {
-            self.limit *= LIMIT_GROWTH_FACTOR;
+            self.limit *= LIMIT_GROWTH_WHEN_EXCEEDED;
         }
         self.large.extend(large);
         self.small.retain(|id| !self.large.contains(id));
@@ -213,14 +217,14 @@ impl Store {
         let mut search = HoldSearch::new(&requests);
         let mut holds = Vec::new();
         while let Some(statement) = search.select_small_orders() {
-            let found = self.find(statement, parse_hold_row).await?;
-            if !search.narrow(&found) {
+            let found = self.query_rows(statement, parse_hold_row).await?;
+            if !search.adjust_if_limit_exceeded(&found) {
                 holds = found;
                 break;
             }
         }
         for statement in search.select_large_orders() {
-            holds.extend(self.find(statement, parse_hold_row).await?);
+            holds.extend(self.query_rows(statement, parse_hold_row).await?);
         }
         holds.sort_by_key(|row| row.hold.key);
         let mut by_order = HashMap::<_, Vec<HoldRow>>::new();
@@ -238,13 +242,13 @@ impl Store {
 
     /// Returns all holds of an order, or `None` if there are more than `MAX_ORDER_RECORDS`. Locks
     /// nothing.
-    pub(crate) async fn all_holds(
+    pub(crate) async fn all_holds_unless_too_many(
         &self,
         order_id: &OrderId,
     ) -> Result<Option<Vec<HoldRow>>, StoreError> {
         let read = |orders: Vec<OrderId>| async move {
             let orders = BTreeSet::from_iter(&orders);
-            self.find(
+            self.query_rows(
                 select_by_orders(orders.into_iter(), MAX_HOLDS_PER_SHARED_QUERY),
                 parse_hold_row,
             )
@@ -256,7 +260,7 @@ impl Store {
             .run(std::slice::from_ref(order_id), read)
             .await?;
         let holds = if found.len() > MAX_HOLDS_PER_SHARED_QUERY {
-            self.find(
+            self.query_rows(
                 select_by_orders([order_id].into_iter(), MAX_ORDER_RECORDS),
                 parse_hold_row,
             )
@@ -281,6 +285,6 @@ fn select_by_orders<'a>(
 ) -> Statement<'static> {
     let orders = orders.map(|order_id| [Hex(order_id.as_str())]);
     Statement::new(&SELECT_HOLDS_OF_ORDERS, [])
-        .bind_rows(orders)
+        .bind_rows_as_json(orders)
         .bind(limit as u64 + 1)
 }

@@ -23,7 +23,7 @@ macro_rules! sqlite_now {
 
 /// Adds holds that were only locked, as most are. They get their own statement with fewer columns,
 /// because each column of a `JSON_TABLE` costs time.
-const INSERT_LOCKED_HOLDS: Sql = Sql {
+const INSERT_ONLY_LOCKED_HOLDS: Sql = Sql {
     mysql: concat!("INSERT INTO stock_holds (order_id, stock_id, variant_id, warehouse_id, locked, ordered, placed,
             expires_at, reserved, state, updated_at, counted_at)
         SELECT ", unhex!(ascii, "o"), ", s, v, w, units, units, placed,
@@ -66,11 +66,11 @@ const INSERT_HOLDS: Sql = Sql {
 };
 
 /// Updates several holds to the same values. The parameters are: whether to keep `expires_at`,
-/// [`common_values`], and the ids.
+/// [`values_for_insert_and_update`], and the ids.
 ///
 /// Most holds in a transaction get the same values, such as "one unit, paid". For those, this
 /// statement takes half as long per hold as a join with a `JSON_TABLE`.
-const UPDATE_HOLDS: Sql = Sql {
+const UPDATE_HOLDS_TO_SAME_VALUES: Sql = Sql {
     mysql: "UPDATE stock_holds FORCE INDEX (PRIMARY) SET expires_at = IF(?, expires_at, UTC_TIMESTAMP(6) + INTERVAL ? SECOND),
             locked = ?, reserved = ?, state = ?, lapsed = ?, ordered = GREATEST(ordered, ?), placed = ?,
             counted_at = IF(?, UTC_TIMESTAMP(6), NULL), updated_at = UTC_TIMESTAMP(6),
@@ -84,8 +84,8 @@ const UPDATE_HOLDS: Sql = Sql {
         WHERE id IN (SELECT value FROM json_each(?, '$[0]'))"),
 };
 
-/// The maximum number of holds in one [`UPDATE_HOLDS`]. MariaDB would turn a list of 1,000 ids into
-/// a subquery.
+/// The maximum number of holds in one [`UPDATE_HOLDS_TO_SAME_VALUES`]. MariaDB would turn a list of
+/// 1,000 ids into a subquery.
 const MAX_HOLDS_PER_UPDATE: usize = 500;
 
 /// Sets `expires_at` of several holds again, from a single reading of the database's clock.
@@ -118,7 +118,7 @@ pub(in crate::store) fn statements_for(rows: &[HoldRow]) -> Vec<Statement<'stati
     }
     let mut groups = vec![&locked[..], &others[..]];
     let mut statements = Vec::from_iter(statement_for_rows(
-        &INSERT_LOCKED_HOLDS,
+        &INSERT_ONLY_LOCKED_HOLDS,
         &locked,
         locked_insert_values,
     ));
@@ -126,16 +126,16 @@ pub(in crate::store) fn statements_for(rows: &[HoldRow]) -> Vec<Statement<'stati
     for (values, rows) in &alike {
         for rows in rows.chunks(MAX_HOLDS_PER_UPDATE) {
             let numbers = rows.iter().map(|row| row.hold.id.into()).collect();
-            let write =
-                Statement::new(&UPDATE_HOLDS, values.clone()).bind(Value::Tuples(vec![numbers]));
-            statements.push(write.must_write(rows.len()));
+            let write = Statement::new(&UPDATE_HOLDS_TO_SAME_VALUES, values.clone())
+                .bind(Value::Tuples(vec![numbers]));
+            statements.push(write.expect_rows_written(rows.len()));
             groups.push(rows);
         }
     }
     statements.extend(statement_for_rows(
         &ALIGN_EXPIRY_TIMES,
-        &holds_to_align(&groups),
-        align_values,
+        &holds_needing_aligned_expiry(&groups),
+        align_expiry_values,
     ));
     statements
 }
@@ -148,8 +148,8 @@ fn statement_for_rows(
     let values = rows.iter().map(|row| values(row));
     (!rows.is_empty()).then(|| {
         Statement::new(sql, [])
-            .bind_rows(values)
-            .must_write(rows.len())
+            .bind_rows_as_json(values)
+            .expect_rows_written(rows.len())
     })
 }
 
@@ -161,10 +161,10 @@ fn is_only_locked(row: &HoldRow) -> bool {
 ///
 /// Each statement reads the clock separately, but holds that were locked together must get exactly
 /// the same time, because they expire together.
-fn holds_to_align<'a>(statements: &[&[&'a HoldRow]]) -> Vec<&'a HoldRow> {
+fn holds_needing_aligned_expiry<'a>(statements: &[&[&'a HoldRow]]) -> Vec<&'a HoldRow> {
     let mut orders = BTreeMap::<_, Vec<_>>::new();
     for (index, rows) in statements.iter().enumerate() {
-        for row in rows.iter().filter(|row| expires_in(row).is_some()) {
+        for row in rows.iter().filter(|row| expires_in_secs(row).is_some()) {
             orders
                 .entry(&row.hold.order_id)
                 .or_default()
@@ -176,7 +176,7 @@ fn holds_to_align<'a>(statements: &[&[&'a HoldRow]]) -> Vec<&'a HoldRow> {
     apart.flatten().map(|(_, row)| row).collect()
 }
 
-fn expires_in(row: &HoldRow) -> Option<u64> {
+fn expires_in_secs(row: &HoldRow) -> Option<u64> {
     match row.hold.expiry {
         Expiry::In(expires_in) => Some(expires_in.get()),
         Expiry::Never | Expiry::At(_) => None,
@@ -191,14 +191,14 @@ fn locked_insert_values(row: &HoldRow) -> Vec<Value<'static>> {
         hold.key.warehouse_id.get().into(),
         hold.held.locked.into(),
         u64::from(row.is_placed).into(),
-        expires_in(row).into(),
+        expires_in_secs(row).into(),
         Hex(hold.order_id.as_str()).into(),
     ]
 }
 
 fn insert_values(row: &HoldRow) -> Vec<Value<'static>> {
     let hold = &row.hold;
-    let mut values = common_values(row);
+    let mut values = values_for_insert_and_update(row);
     values.push(hold.stock_id.into());
     values.push(hold.key.variant_id.get().into());
     values.push(hold.key.warehouse_id.get().into());
@@ -209,23 +209,23 @@ fn insert_values(row: &HoldRow) -> Vec<Value<'static>> {
 fn update_values(row: &HoldRow) -> Vec<Value<'static>> {
     let keeps_time = row.hold.ends_at().is_some();
     let mut values = vec![u64::from(keeps_time).into()];
-    values.extend(common_values(row));
+    values.extend(values_for_insert_and_update(row));
     values
 }
 
-fn align_values(row: &HoldRow) -> Vec<Value<'static>> {
+fn align_expiry_values(row: &HoldRow) -> Vec<Value<'static>> {
     let order_id = Hex(row.hold.order_id.as_str());
     vec![
         order_id.into(),
         row.hold.stock_id.into(),
-        expires_in(row).into(),
+        expires_in_secs(row).into(),
     ]
 }
 
-fn common_values(row: &HoldRow) -> Vec<Value<'static>> {
+fn values_for_insert_and_update(row: &HoldRow) -> Vec<Value<'static>> {
     let totals = row.totals.unwrap_or_default();
     vec![
-        expires_in(row).into(),
+        expires_in_secs(row).into(),
         row.hold.held.locked.into(),
         row.hold.held.reserved.into(),
         row.hold.state.name().into(),

@@ -3,12 +3,12 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
-use super::{parse_change, parse_entry};
+use super::{parse_entry_without_notes, parse_full_entry};
 use crate::domain::log::{FullEntry, LogSummary, LoggedEntry, NotedEntry};
 #[cfg(feature = "service")]
 use crate::domain::operation::Operation;
 use crate::domain::operation::{MAX_INTEGER, StockKey};
-use crate::store::db::row::{Row, damaged_column};
+use crate::store::db::row::{Row, damaged_column_error};
 use crate::store::db::statement::{Sql, Statement, micros};
 use crate::store::{Page, PageSize, Store, StoreError, Transaction};
 
@@ -52,7 +52,7 @@ const SELECT_ENTRIES_NEWEST_FIRST: Sql = select_noted_entries!(
     "FROM product_stock_logs WHERE stock_id = ? AND version < ? ORDER BY version DESC LIMIT ?"
 );
 
-const SELECT_ENTRIES_IN_RANGE: Sql = select_noted_entries!(
+const SELECT_ENTRIES_IN_ID_RANGE: Sql = select_noted_entries!(
     "FROM product_stock_logs WHERE id >= ? AND id < ? ORDER BY id LIMIT ?",
     "FROM product_stock_logs WHERE id >= ? AND id < ? ORDER BY id LIMIT ?"
 );
@@ -111,7 +111,7 @@ impl Store {
         };
         let values = [row.record.id, before.unwrap_or(MAX_INTEGER)];
         let statement = Statement::new(&SELECT_ENTRIES_NEWEST_FIRST, values.map(Into::into));
-        self.find_page(statement, size, parse_noted_entry, |noted| {
+        self.query_page(statement, size, parse_noted_entry, |noted| {
             noted.entry.version
         })
         .await
@@ -127,9 +127,13 @@ impl Store {
             return Ok(HashMap::new());
         }
         let statement =
-            Statement::new(&SELECT_INITIAL_STOCKS, []).bind_rows(ids.iter().map(|id| [id]));
+            Statement::new(&SELECT_INITIAL_STOCKS, []).bind_rows_as_json(ids.iter().map(|id| [id]));
         let read = |row: &Row| Ok((row.unsigned("stock_id")?, row.unsigned("after_stock")?));
-        Ok(self.find(statement, read).await?.into_iter().collect())
+        Ok(self
+            .query_rows(statement, read)
+            .await?
+            .into_iter()
+            .collect())
     }
 
     /// Returns, by record id, which happened last to each record: a reset or a shipment. A creation
@@ -143,7 +147,7 @@ impl Store {
             return Ok(HashMap::new());
         }
         let ids = ids.iter().map(|id| [id]);
-        let statement = Statement::new(&SELECT_LAST_COUNT_OR_SHIPMENT, []).bind_rows(ids);
+        let statement = Statement::new(&SELECT_LAST_COUNT_OR_SHIPMENT, []).bind_rows_as_json(ids);
         let read = |row: &Row| {
             let stock_id = row.unsigned("stock_id")?;
             let action = row
@@ -151,7 +155,7 @@ impl Store {
                 .and_then(|action| action.parse().ok());
             Ok(action.map(|action| (stock_id, action)))
         };
-        let found = self.find(statement, read).await?;
+        let found = self.query_rows(statement, read).await?;
         Ok(found.into_iter().flatten().collect())
     }
 }
@@ -164,9 +168,9 @@ impl Transaction {
             let values =
                 [stock_id, summary.next_version, ENTRIES_PER_SUMMARY_QUERY].map(Into::into);
             let page = self
-                .find(
+                .query_rows(
                     Statement::new(&SELECT_ENTRIES_OLDEST_FIRST, values),
-                    parse_change,
+                    parse_entry_without_notes,
                 )
                 .await?;
             page.iter().for_each(|entry| summary.add(entry));
@@ -178,18 +182,21 @@ impl Transaction {
 }
 
 /// Builds a query for the first `limit` entries whose ids are in this range.
-pub(in crate::store) fn select_in_range(numbers: &Range<u64>, limit: usize) -> Statement<'static> {
+pub(in crate::store) fn select_in_id_range(
+    numbers: &Range<u64>,
+    limit: usize,
+) -> Statement<'static> {
     let values = [numbers.start, numbers.end, limit as u64];
-    Statement::new(&SELECT_ENTRIES_IN_RANGE, values.map(Into::into))
+    Statement::new(&SELECT_ENTRIES_IN_ID_RANGE, values.map(Into::into))
 }
 
 /// Parses an entry together with its id and timestamp.
 pub(in crate::store) fn parse_noted_entry(row: &Row) -> Result<NotedEntry, StoreError> {
-    let FullEntry { change, note, .. } = parse_entry(row)?;
-    let created_at = row.time("created_at")?;
+    let FullEntry { change, note, .. } = parse_full_entry(row)?;
+    let created_at = row.time_from_unix_micros("created_at")?;
     Ok(NotedEntry {
         id: row.row_id()?,
-        created_at: created_at.ok_or_else(|| damaged_column("created_at", &"NULL"))?,
+        created_at: created_at.ok_or_else(|| damaged_column_error("created_at", &"NULL"))?,
         entry: change,
         note,
     })

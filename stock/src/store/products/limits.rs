@@ -19,7 +19,7 @@ const HOLDS_PER_BATCH: usize = 500;
 
 /// Selects the open and expired holds of the given records, if their order has a limit for the
 /// record's product.
-const SELECT_LIMITED_HOLDS: Sql = Sql {
+const SELECT_HOLDS_UNDER_PURCHASE_LIMIT: Sql = Sql {
     mysql: "SELECT DISTINCT h.order_id, h.variant_id, c.customer, c.product_id
         FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]', product BIGINT PATH '$[1]')) AS k
         STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_stock) ON h.stock_id = k.wanted
@@ -32,7 +32,7 @@ const SELECT_LIMITED_HOLDS: Sql = Sql {
         WHERE c.product_id = k.value ->> 1 AND (h.state <> 'closed' OR h.lapsed <> 0)",
 };
 
-struct LimitedHold {
+struct HoldUnderPurchaseLimit {
     order_id: OrderId,
     customer: Customer,
     variant_id: Id,
@@ -43,7 +43,7 @@ struct LimitedHold {
 impl Transaction {
     /// Copies the orders' limits to the new products. `rows` must be locked, and still have their
     /// old products. `products` maps each variant to its new product.
-    pub(super) async fn carry_over_limits(
+    pub(super) async fn copy_limits_to_new_products(
         &mut self,
         rows: &[StockRow],
         products: &HashMap<Id, Id>,
@@ -51,17 +51,24 @@ impl Transaction {
         let records = rows
             .iter()
             .map(|row| [row.record.id, row.record.product_id.get()]);
-        let statement = Statement::new(&SELECT_LIMITED_HOLDS, []).bind_rows(records);
-        let holds = self.find(statement, parse_limited_hold).await?;
+        let statement =
+            Statement::new(&SELECT_HOLDS_UNDER_PURCHASE_LIMIT, []).bind_rows_as_json(records);
+        let holds = self.query_rows(statement, parse_limited_hold).await?;
         for holds in holds.chunks(HOLDS_PER_BATCH) {
             let names: BTreeSet<_> = holds.iter().map(|hold| hold.customer.clone()).collect();
             let statement = customers::select_by_customers(&names);
-            let mut known = self.find(statement, customers::parse_customer_row).await?;
+            let mut known = self
+                .query_rows(statement, customers::parse_customer_row)
+                .await?;
             let stored = known.len();
             for hold in holds {
-                known.extend(limit_row_for(products[&hold.variant_id], hold, &known));
+                known.extend(limit_row_for_new_product(
+                    products[&hold.variant_id],
+                    hold,
+                    &known,
+                ));
             }
-            self.execute_all(customers::insert(&known[stored..]))
+            self.execute_all(customers::insert_statement(&known[stored..]))
                 .await?;
         }
         Ok(())
@@ -70,7 +77,11 @@ impl Transaction {
 
 /// The row that gives the hold's order its limit for a new product. `None` if the order already
 /// keeps the same or a smaller limit for that product. `known` has all rows of the customer.
-fn limit_row_for(product_id: Id, hold: &LimitedHold, known: &[CustomerRow]) -> Option<CustomerRow> {
+fn limit_row_for_new_product(
+    product_id: Id,
+    hold: &HoldUnderPurchaseLimit,
+    known: &[CustomerRow],
+) -> Option<CustomerRow> {
     let of_customer = || known.iter().filter(|row| row.customer == hold.customer);
     let of_order = || of_customer().filter(|row| row.order_id == hold.order_id);
     let kept = |product_id: Id| {
@@ -95,8 +106,8 @@ fn limit_row_for(product_id: Id, hold: &LimitedHold, known: &[CustomerRow]) -> O
     })
 }
 
-fn parse_limited_hold(row: &Row) -> Result<LimitedHold, StoreError> {
-    Ok(LimitedHold {
+fn parse_limited_hold(row: &Row) -> Result<HoldUnderPurchaseLimit, StoreError> {
+    Ok(HoldUnderPurchaseLimit {
         order_id: OrderId::new_unchecked(row.string("order_id")?),
         customer: Customer::new_unchecked(row.string("customer")?),
         variant_id: row.id("variant_id")?,

@@ -32,11 +32,11 @@ macro_rules! select_with_skus {
 
 mod prefix;
 
-pub(crate) use self::prefix::PrefixSearch;
+pub(crate) use self::prefix::SkuPrefixSearch;
 
 /// How many record ids one query for [`Filter::AvailableBelow`] scans. There is no index on
 /// available units, because every order would have to update it.
-const IDS_SCANNED_PER_QUERY: u64 = 20_000;
+const IDS_SCANNED_PER_LOW_STOCK_QUERY: u64 = 20_000;
 
 const SELECT_LOW_STOCK: Sql = select_with_skus!(
     "FROM product_stocks AS s WHERE available_stock < ? AND id > ? AND id <= ? ORDER BY id LIMIT ?"
@@ -91,7 +91,7 @@ const SELECT_RESIDENT_RECORDS: Sql = Sql::portable(concat!(
 ));
 
 /// Every SKU has a record, so the table of SKUs does not need to be checked too.
-const SELECT_ANY_ID_IN_RANGE: Sql = Sql::portable(
+const SELECT_ANY_VARIANT_OR_PRODUCT_IN_RANGE: Sql = Sql::portable(
     "SELECT 1 AS used FROM product_stocks WHERE variant_id >= ? AND variant_id < ?
     UNION ALL SELECT 1 FROM product_stocks WHERE product_id >= ? AND product_id < ?
     LIMIT 1",
@@ -133,14 +133,15 @@ impl Store {
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
         let mut after = after.unwrap_or(0);
         let examined = match search.filter {
-            // A search for low stock normally scans `IDS_SCANNED_PER_QUERY` records per query,
-            // because matches may be rare. If `units` exceeds every possible stock, all
-            // records match and the page fills at once, so the scan needs no limit.
+            // A search for low stock normally scans `IDS_SCANNED_PER_LOW_STOCK_QUERY` records per
+            // query, because matches may be rare. If `units` exceeds every possible
+            // stock, all records match and the page fills at once, so the scan needs no
+            // limit.
             Filter::AvailableBelow(units) if *units > MAX_INTEGER => u64::MAX,
-            Filter::AvailableBelow(_) => IDS_SCANNED_PER_QUERY,
+            Filter::AvailableBelow(_) => IDS_SCANNED_PER_LOW_STOCK_QUERY,
             _ => {
                 return self
-                    .find_page(
+                    .query_page(
                         search_statement(search).bind(after),
                         size,
                         parse_record_with_sku,
@@ -157,11 +158,11 @@ impl Store {
                 .bind(after)
                 .bind(last)
                 .bind(missing);
-            found.extend(self.find(statement, parse_record_with_sku).await?);
+            found.extend(self.query_rows(statement, parse_record_with_sku).await?);
             if found.len() > size.get() as usize || last == u64::MAX {
                 return Ok(Page::new(found, size, record_id));
             }
-            let next = self.find(
+            let next = self.query_rows(
                 Statement::new(&SELECT_NEXT_RECORD_ID, [last.into()]),
                 Row::row_id,
             );
@@ -176,7 +177,7 @@ impl Store {
 
     /// Returns a page of these variants' records, ordered by id. If `warehouse_id` is `None`, all
     /// warehouses are included.
-    pub(crate) async fn list_variants(
+    pub(crate) async fn list_records_of_variants(
         &self,
         variant_ids: &[Id],
         warehouse_id: Option<Id>,
@@ -184,7 +185,7 @@ impl Store {
         size: PageSize,
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
         let statement = select_by_variants(variant_ids, warehouse_id).bind(after.unwrap_or(0));
-        self.find_page(statement, size, parse_record_with_sku, record_id)
+        self.query_page(statement, size, parse_record_with_sku, record_id)
             .await
     }
 
@@ -195,14 +196,20 @@ impl Store {
         size: PageSize,
     ) -> Result<Page<StockRow>, StoreError> {
         let statement = Statement::new(&SELECT_RESIDENT_RECORDS, [after.unwrap_or(0).into()]);
-        self.find_page(statement, size, parse_stock_row, |row| row.record.id)
+        self.query_page(statement, size, parse_stock_row, |row| row.record.id)
             .await
     }
 
     /// Whether a variant or a product has one of these ids.
-    pub(crate) async fn uses_ids(&self, ids: &Range<u64>) -> Result<bool, StoreError> {
+    pub(crate) async fn has_variant_or_product_in(
+        &self,
+        ids: &Range<u64>,
+    ) -> Result<bool, StoreError> {
         let values = [ids.start, ids.end, ids.start, ids.end].map(Into::into);
-        let found = self.find(Statement::new(&SELECT_ANY_ID_IN_RANGE, values), |_| Ok(()));
+        let found = self.query_rows(
+            Statement::new(&SELECT_ANY_VARIANT_OR_PRODUCT_IN_RANGE, values),
+            |_| Ok(()),
+        );
         Ok(!found.await?.is_empty())
     }
 }
@@ -231,9 +238,9 @@ fn select_by_variants(variant_ids: &[Id], warehouse_id: Option<Id>) -> Statement
     ids.dedup();
     match warehouse_id {
         Some(id) => Statement::new(&SELECT_BY_VARIANTS_IN_WAREHOUSE, [])
-            .bind_rows(ids)
+            .bind_rows_as_json(ids)
             .bind(id.get()),
-        None => Statement::new(&SELECT_BY_VARIANTS, []).bind_rows(ids),
+        None => Statement::new(&SELECT_BY_VARIANTS, []).bind_rows_as_json(ids),
     }
 }
 

@@ -17,8 +17,8 @@ const INSERT_RECORDS: Sql = Sql {
 };
 
 /// Updates a row if it still has the version and fencing token that were read. For a single row,
-/// this is much faster than [`UPDATE_RECORDS`].
-const UPDATE_RECORD: Sql = Sql {
+/// this is much faster than [`UPDATE_RECORDS_IF_UNCHANGED`].
+const UPDATE_RECORD_IF_UNCHANGED: Sql = Sql {
     mysql: "UPDATE product_stocks SET stock = ?, available_stock = ?, locked_stock = ?, reserved_stock = ?,
             version = ?, fence = ?, held_locked = ?, held_reserved = ?, resident_epoch = ?, resident_sequence = ?,
             updated_at = UTC_TIMESTAMP(6)
@@ -30,7 +30,7 @@ const UPDATE_RECORD: Sql = Sql {
 };
 
 /// Updates several rows if they still have the versions and fencing tokens that were read.
-const UPDATE_RECORDS: Sql = Sql {
+const UPDATE_RECORDS_IF_UNCHANGED: Sql = Sql {
     mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (stock BIGINT PATH '$[0]', available BIGINT PATH '$[1]',
             locked BIGINT PATH '$[2]', reserved BIGINT PATH '$[3]', version BIGINT PATH '$[4]',
             fence BIGINT PATH '$[5]', held_locked BIGINT PATH '$[6]', held_reserved BIGINT PATH '$[7]',
@@ -72,12 +72,12 @@ impl Transaction {
     /// [`StoreError::Conflict`] if any of them has changed. Others may already have been written in
     /// that case, so the transaction must be rolled back.
     pub async fn write(&mut self, writes: &[RowWrite]) -> Result<(), StoreError> {
-        self.execute_all(update(writes)).await
+        self.execute_all(update_statement(writes)).await
     }
 }
 
 /// A statement that inserts these records, if there are any.
-pub(in crate::store) fn insert(rows: &[NewRecordRow]) -> Option<Statement<'static>> {
+pub(in crate::store) fn insert_statement(rows: &[NewRecordRow]) -> Option<Statement<'static>> {
     let values = rows.iter().map(|row| {
         [
             row.product_id.get(),
@@ -86,26 +86,27 @@ pub(in crate::store) fn insert(rows: &[NewRecordRow]) -> Option<Statement<'stati
             row.stock.get(),
         ]
     });
-    (!rows.is_empty()).then(|| Statement::new(&INSERT_RECORDS, []).bind_rows(values))
+    (!rows.is_empty()).then(|| Statement::new(&INSERT_RECORDS, []).bind_rows_as_json(values))
 }
 
 /// A statement that makes these updates, if there are any.
-pub(in crate::store) fn update(writes: &[RowWrite]) -> Option<Statement<'static>> {
+pub(in crate::store) fn update_statement(writes: &[RowWrite]) -> Option<Statement<'static>> {
     let statement = match writes {
         [] => return None,
-        [write] => Statement::new(&UPDATE_RECORD, update_values(write)),
-        writes => Statement::new(&UPDATE_RECORDS, []).bind_rows(writes.iter().map(update_values)),
+        [write] => Statement::new(&UPDATE_RECORD_IF_UNCHANGED, update_values(write)),
+        writes => Statement::new(&UPDATE_RECORDS_IF_UNCHANGED, [])
+            .bind_rows_as_json(writes.iter().map(update_values)),
     };
-    Some(statement.must_write(writes.len()))
+    Some(statement.expect_rows_written(writes.len()))
 }
 
 /// Builds the statement that records how far logs were pruned. Each value is a record's id and its
 /// last pruned version. The records are sorted by key, which is the order in which all writers lock
 /// them.
-pub(in crate::store) fn update_pruned_versions(
+pub(in crate::store) fn pruned_versions_statement(
     versions: BTreeMap<StockKey, [u64; 2]>,
 ) -> Statement<'static> {
-    Statement::new(&UPDATE_PRUNED_VERSIONS, []).bind_rows(versions.into_values())
+    Statement::new(&UPDATE_PRUNED_VERSIONS, []).bind_rows_as_json(versions.into_values())
 }
 
 /// The parameters for updating a row: its new values, followed by its id, and the version and

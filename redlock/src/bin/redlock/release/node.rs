@@ -87,7 +87,12 @@ impl NodeRelease {
     }
 
     /// Deletes `key`, if it still has the value that was `seen`.
-    pub(super) async fn delete(&mut self, key: &str, seen: &NodeInspection, timeout: Duration) {
+    pub(super) async fn delete_if_unchanged(
+        &mut self,
+        key: &str,
+        seen: &NodeInspection,
+        timeout: Duration,
+    ) {
         let NodeState::Held { value, .. } = &seen.state else {
             return;
         };
@@ -95,7 +100,7 @@ impl NodeRelease {
         let limit = timeout
             .saturating_mul(2)
             .saturating_add(CONNECT_GRACE_PERIOD);
-        let reply = tokio::time::timeout(limit, self.run_script(key, value)).await;
+        let reply = tokio::time::timeout(limit, self.run_release_script(key, value)).await;
         self.deletion = match reply {
             Ok(Ok(redis::Value::Int(1))) => DeletionResult::Released,
             Ok(Ok(_)) if self.deletion == DeletionResult::Released => DeletionResult::Released,
@@ -107,7 +112,7 @@ impl NodeRelease {
 
     /// Runs the release script with `EVAL`, or with `SCRIPT LOAD` and `EVALSHA` if the Redis user
     /// may not call `EVAL`.
-    async fn run_script(&self, key: &str, value: &[u8]) -> Result<redis::Value, NodeError> {
+    async fn run_release_script(&self, key: &str, value: &[u8]) -> Result<redis::Value, NodeError> {
         let call = |name: &str, script: &str| {
             let mut command = Cmd::new();
             command.arg(name).arg(script).arg(1).arg(key).arg(value);

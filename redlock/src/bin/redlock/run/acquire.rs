@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::options::{IfHeld, Run, Wait};
 use crate::output::{self, FatalError, Output, RESTART_GUARD_OFF_FLAG};
-use crate::run::conflicts::{blocking_names, warn_of_outer_run};
+use crate::run::conflicts::{blocking_names, warn_if_outer_run_holds_lock};
 use crate::run::target::LockTarget;
 
 /// After waiting this long for the lock, we print the reason, and then check it again at this
@@ -41,21 +41,25 @@ pub(crate) async fn acquire(
             _ if options.if_held == IfHeld::Skip => {
                 return acquire_unless_held(redlock, target, options, output).await;
             }
-            None => with_at_least(target.lock(redlock), options).await,
-            Some(Wait::TryOnce) => with_at_least(target.try_lock(redlock), options).await,
+            None => with_min_hold(target.waiting_request(redlock), options).await,
+            Some(Wait::TryOnce) => {
+                with_min_hold(target.non_waiting_request(redlock), options).await
+            }
             Some(Wait::For(wait)) => acquire_within(wait, redlock, target, options).await,
-            Some(Wait::Forever) => with_at_least(target.lock(redlock).wait(None), options).await,
+            Some(Wait::Forever) => {
+                with_min_hold(target.waiting_request(redlock).wait(None), options).await
+            }
         };
         match acquired {
             Ok(guard) => Ok(Some(guard)),
             Err(error) => Err(error_with_held_names(redlock, target, error).await),
         }
     };
-    warn_of_outer_run(redlock, target, output).await;
+    warn_if_outer_run_holds_lock(redlock, target, output).await;
     let guard = tokio::select! {
         biased;
         acquired = acquiring => acquired?,
-        error = explain_wait(redlock, target, options, output) => return Err(error),
+        error = keep_explaining_wait(redlock, target, options, output) => return Err(error),
     };
     if let Some(guard) = &guard {
         // Renew the lease more often than usual. If renewals fail, the job gets SIGTERM well before
@@ -75,7 +79,7 @@ async fn acquire_within(
     options: &Run,
 ) -> Result<Guard, LockError> {
     let started = Instant::now();
-    let mut acquired = with_at_least(target.lock(redlock).wait(wait), options).await;
+    let mut acquired = with_min_hold(target.waiting_request(redlock).wait(wait), options).await;
     if let Err(LockError::TimedOut { last, waited, .. }) = &mut acquired
         && !matches!(
             **last,
@@ -85,7 +89,7 @@ async fn acquire_within(
             }
         )
     {
-        **last = match with_at_least(target.try_lock(redlock), options).await {
+        **last = match with_min_hold(target.non_waiting_request(redlock), options).await {
             Ok(guard) => return Ok(guard),
             Err(error) => error,
         };
@@ -105,7 +109,7 @@ async fn error_with_held_names(
         resource,
         has_several_names,
         ..
-    } = output::underlying_error(&mut error)
+    } = output::last_error_if_timeout(&mut error)
     else {
         return error.into();
     };
@@ -126,7 +130,7 @@ async fn first_held_name(redlock: &Redlock, target: &LockTarget<'_>) -> String {
 
 /// Prints why the run is still waiting, and prints it again whenever the reason changes. Returns
 /// only if the lock can never become free.
-async fn explain_wait(
+async fn keep_explaining_wait(
     redlock: &Redlock,
     target: &LockTarget<'_>,
     options: &Run,
@@ -163,7 +167,7 @@ async fn describe_holders(
     redlock: &Redlock,
     target: &LockTarget<'_>,
 ) -> Result<Option<String>, FatalError> {
-    let choices = target.choices();
+    let choices = target.alternative_resources();
     let mut inspections = join_all(choices.iter().map(|resource| redlock.inspect(resource))).await;
     inspections.retain(|inspection| !inspection.is_blocked_by_data());
     if inspections.is_empty() {
@@ -173,7 +177,9 @@ async fn describe_holders(
         } else {
             &held
         };
-        return Err(FatalError::never_expires(&names.join(", ")).with_detail("held", json!(held)));
+        return Err(
+            FatalError::key_never_expires(&names.join(", ")).with_detail("held", json!(held))
+        );
     }
     let in_words =
         |inspection: &Inspection| Some(holder_in_words(&inspection.holder()?).to_owned());
@@ -192,7 +198,7 @@ pub(crate) fn warn_of_duplicate_servers(redlock: &Redlock, output: Output) {
     }
 }
 
-fn with_at_least(request: LockRequest, options: &Run) -> LockRequest {
+fn with_min_hold(request: LockRequest, options: &Run) -> LockRequest {
     // Pass only `--at-least` to the library, and not `--max-hold`. The library would end the lease
     // at that limit, while the job may still be exiting. The supervisor enforces the limit instead,
     // and keeps the lease until the job is gone.
@@ -218,7 +224,7 @@ async fn acquire_unless_held(
     let started = Instant::now();
     let mut contended_since = None;
     loop {
-        let error = match with_at_least(target.try_lock(redlock), options).await {
+        let error = match with_min_hold(target.non_waiting_request(redlock), options).await {
             Ok(guard) => return Ok(Some(guard)),
             Err(error) => error,
         };
@@ -252,7 +258,10 @@ async fn acquire_unless_held(
                     return Ok(None);
                 }
                 if is_over {
-                    output.warn(&no_majority_warning(target, &redlock.node_failures()));
+                    output.warn(&skip_without_holder_warning(
+                        target,
+                        &redlock.node_failures(),
+                    ));
                     return Ok(None);
                 }
             }
@@ -272,7 +281,7 @@ async fn acquire_unless_held(
 
 /// Returns the warning for skipping the command when no holder is known. Every host may be skipping
 /// it for the same reason.
-fn no_majority_warning(target: &LockTarget<'_>, failures: &[NodeFailure]) -> String {
+fn skip_without_holder_warning(target: &LockTarget<'_>, failures: &[NodeFailure]) -> String {
     let label = target.label();
     let warning = format!(
         "skipping `{label}`, but no client has a majority of the nodes, so the command may not run \

@@ -48,7 +48,7 @@ pub(crate) fn check_startable(command: &[OsString]) -> Result<(), FatalError> {
     let program = command.first().cloned().unwrap_or_default();
     let mut error = Errno::ENOENT;
     for file in candidate_paths(&program) {
-        match exec_error(&file).or_else(|| interpreter_exec_error(&file)) {
+        match predict_exec_error(&file).or_else(|| predict_interpreter_exec_error(&file)) {
             None => return check_env_shebang(&file),
             // Keep the error of an earlier file if this file is missing. Like `execvp`, we report a
             // forbidden file rather than a missing one.
@@ -78,7 +78,7 @@ fn check_env_shebang(script: &Path) -> Result<(), FatalError> {
 }
 
 /// Returns the error that executing `file` would cause, or `None` if it might succeed.
-fn exec_error(file: &Path) -> Option<Errno> {
+fn predict_exec_error(file: &Path) -> Option<Errno> {
     match accessat(CWD, file, Access::EXEC_OK, AtFlags::EACCESS) {
         Ok(()) => (!file.is_file()).then_some(Errno::EACCES),
         Err(rustix::io::Errno::ACCESS) => Some(Errno::EACCES),
@@ -87,9 +87,9 @@ fn exec_error(file: &Path) -> Option<Errno> {
     }
 }
 
-fn interpreter_exec_error(script: &Path) -> Option<Errno> {
+fn predict_interpreter_exec_error(script: &Path) -> Option<Errno> {
     let line = untruncated_first_line(script)?;
-    exec_error(Path::new(OsStr::from_bytes(shebang_interpreter(&line)?)))
+    predict_exec_error(Path::new(OsStr::from_bytes(shebang_interpreter(&line)?)))
 }
 
 /// Returns the interpreter named on a script's first `line`.
@@ -107,15 +107,15 @@ fn shebang_words(line: &[u8]) -> impl Iterator<Item = &[u8]> {
 /// Returns the fatal error to report when starting `program` failed with `error`.
 pub(crate) fn start_error(program: &OsStr, error: &io::Error) -> FatalError {
     let name = program.to_string_lossy();
-    match find_executable(program).and_then(|file| explain_start_error(&file, error)) {
-        Some(cause) => FatalError::not_started(&name, &io::Error::other(cause)),
-        None => FatalError::not_started(&name, error),
+    match find_executable(program).and_then(|file| explain_interpreter_error(&file, error)) {
+        Some(cause) => FatalError::command_not_started(&name, &io::Error::other(cause)),
+        None => FatalError::command_not_started(&name, error),
     }
 }
 
 /// Explains an error that seems to be about `file`, but is really about its interpreter or its
 /// dynamic loader.
-fn explain_start_error(file: &Path, error: &io::Error) -> Option<String> {
+fn explain_interpreter_error(file: &Path, error: &io::Error) -> Option<String> {
     let is_missing = error.kind() == io::ErrorKind::NotFound;
     let line = first_line(file)?;
     if !line.starts_with(b"#!") {

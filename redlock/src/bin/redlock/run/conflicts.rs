@@ -16,7 +16,7 @@ pub(crate) const OUTER_RESOURCE_VAR: &str = "REDLOCK_OUTER_RESOURCE";
 
 /// Returns the names that outer runs have locked, one on each line. `None` if this run is not
 /// nested.
-pub(crate) fn outer_names() -> Option<String> {
+pub(crate) fn names_locked_by_outer_runs() -> Option<String> {
     let nearest = env::var(RESOURCE_VAR).ok()?;
     Some(match env::var(OUTER_RESOURCE_VAR) {
         Ok(others) => format!("{others}\n{nearest}"),
@@ -26,11 +26,17 @@ pub(crate) fn outer_names() -> Option<String> {
 
 /// Warns if an outer run holds the lock that this run needs, so that this run cannot acquire it
 /// until the outer one ends.
-pub(crate) async fn warn_of_outer_run(redlock: &Redlock, target: &LockTarget<'_>, output: Output) {
-    let Some(outer) = outer_names() else { return };
+pub(crate) async fn warn_if_outer_run_holds_lock(
+    redlock: &Redlock,
+    target: &LockTarget<'_>,
+    output: Output,
+) {
+    let Some(outer) = names_locked_by_outer_runs() else {
+        return;
+    };
     let is_outer = |name: &&String| outer.lines().any(|line| line == *name);
     let mut blocked = Vec::new();
-    for choice in target.choices() {
+    for choice in target.alternative_resources() {
         // Ask the nodes too, because the outer run may use other nodes or another key prefix.
         let names: Resource = choice.names().iter().filter(is_outer).collect();
         let held = read_blocking_names(redlock, target, &names).await;
@@ -49,7 +55,7 @@ pub(crate) async fn warn_of_outer_run(redlock: &Redlock, target: &LockTarget<'_>
 /// Returns the names that prevented locking `target`. If it has several names, only those that are
 /// currently held are returned. The result is empty for slots.
 pub(crate) async fn blocking_names(redlock: &Redlock, target: &LockTarget<'_>) -> Vec<String> {
-    match &target.choices()[..] {
+    match &target.alternative_resources()[..] {
         _ if matches!(target, LockTarget::Slots { .. }) => Vec::new(),
         [several] if several.names().len() > 1 => {
             read_blocking_names(redlock, target, several).await

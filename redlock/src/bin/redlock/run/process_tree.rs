@@ -18,14 +18,14 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 pub(crate) use self::table::WATCHDOG_NAME;
-use self::table::{Process, ProcessSource, ProcessState};
+use self::table::{Process, ProcessListSource, ProcessState};
 use crate::status::Exit;
 
 /// How long to wait for processes to exit after SIGKILL. One that survives longer is stuck in the
 /// kernel, or belongs to another user.
-pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const EXIT_TIMEOUT_AFTER_SIGKILL: Duration = Duration::from_secs(5);
 /// How often to check whether killed processes have ended.
-const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
+const KILLED_PROCESS_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How many times to scan for processes that were started while we were stopping their parents.
 const MAX_FREEZE_PASSES: usize = 8;
 
@@ -60,7 +60,7 @@ pub(crate) struct ReapedChildren {
 
 /// The command and its descendants.
 pub(crate) struct ProcessTree {
-    source: Option<ProcessSource>,
+    source: Option<ProcessListSource>,
     /// Whether orphans become children of this process.
     adopts_orphans: bool,
     /// The process group of `redlock`, which may also contain the caller's processes.
@@ -81,13 +81,13 @@ pub(crate) struct ProcessTree {
 impl ProcessTree {
     /// Prepares this process to be an ancestor of a job.
     pub(crate) fn new() -> Self {
-        let source = ProcessSource::detect();
+        let source = ProcessListSource::detect();
         Self {
             source,
             // Become the parent of the job's orphaned processes, unless `ps` lists the processes.
             // Systems other than Linux use `ps` and cannot adopt orphans. Tying the two together
             // lets a test on Linux run the same code as those systems.
-            adopts_orphans: source != Some(ProcessSource::Ps) && adopt_orphans(),
+            adopts_orphans: source != Some(ProcessListSource::Ps) && enable_orphan_adoption(),
             callers_group: getpgrp(),
             is_group_ours: getpgrp() == getppid(),
             command: None,
@@ -98,7 +98,7 @@ impl ProcessTree {
     }
 
     /// Whether this system can list its processes.
-    pub(crate) fn can_be_listed(&self) -> bool {
+    pub(crate) fn can_list_processes(&self) -> bool {
         self.source.is_some()
     }
 
@@ -122,8 +122,8 @@ impl ProcessTree {
         }
         // List the processes before sending the signal, so that processes which a signal handler
         // starts do not get it.
-        self.find_members();
-        let nested = nested_job_members(&self.members, signal);
+        self.refresh_members();
+        let nested = members_signaled_by_nested_run(&self.members, signal);
         let has_nested = |group: &Pid| nested.iter().any(|member| member.group == *group);
         let whole_group = self.own_group.filter(|group| !has_nested(group));
         if let Some(group) = whole_group {
@@ -150,8 +150,8 @@ impl ProcessTree {
     }
 
     /// Returns a process that this one may not signal, because it belongs to another user.
-    pub(crate) fn forbidden_process(&mut self) -> Option<Pid> {
-        self.find_members();
+    pub(crate) fn find_unsignalable_process(&mut self) -> Option<Pid> {
+        self.refresh_members();
         let alive = self
             .members
             .iter()
@@ -186,7 +186,7 @@ impl ProcessTree {
         self.signal(Signal::SIGKILL, Reach::All);
     }
 
-    /// Kills every process, and waits up to [`KILL_TIMEOUT`] for them to exit.
+    /// Kills every process, and waits up to [`EXIT_TIMEOUT_AFTER_SIGKILL`] for them to exit.
     pub(crate) async fn kill_and_wait(&mut self) {
         let started = Instant::now();
         loop {
@@ -194,10 +194,10 @@ impl ProcessTree {
             // died.
             self.kill();
             self.reap();
-            if self.is_gone() || started.elapsed() > KILL_TIMEOUT {
+            if self.have_all_exited() || started.elapsed() > EXIT_TIMEOUT_AFTER_SIGKILL {
                 return;
             }
-            sleep(EXIT_POLL_INTERVAL).await;
+            sleep(KILLED_PROCESS_POLL_INTERVAL).await;
         }
     }
 
@@ -220,14 +220,14 @@ impl ProcessTree {
     }
 
     /// Whether every process had ended at the last [`reap`](Self::reap).
-    pub(crate) fn is_gone(&mut self) -> bool {
+    pub(crate) fn have_all_exited(&mut self) -> bool {
         if self.has_children || self.adopts_orphans {
             return !self.has_children;
         }
         if self.source.is_none() {
             return self.own_group.is_none();
         }
-        self.find_members()
+        self.refresh_members()
             && self
                 .members
                 .iter()
@@ -236,7 +236,7 @@ impl ProcessTree {
 
     /// Whether a scan shows that none of the job's processes is running.
     pub(crate) fn is_stopped(&mut self) -> bool {
-        self.find_members()
+        self.refresh_members()
             && self
                 .members
                 .iter()
@@ -252,20 +252,20 @@ impl ProcessTree {
 
     /// Records the job's current processes, if we cannot adopt orphans and so could not find them
     /// later.
-    pub(crate) fn remember_members(&mut self) {
+    pub(crate) fn remember_members_unless_adopting(&mut self) {
         if !self.adopts_orphans {
-            self.find_members();
+            self.refresh_members();
         }
     }
 
     /// Whether the command leads a process group and is running, while another process in that
     /// group is stopped. This is the state of `timeout` when its child tries to use the terminal.
-    pub(crate) fn waits_for_terminal(&mut self) -> bool {
+    pub(crate) fn command_group_waits_for_terminal(&mut self) -> bool {
         let is_leader = |command: &Pid| getpgid(Some(*command)) == Ok(*command);
         let Some(command) = self.command.filter(is_leader) else {
             return false;
         };
-        if !self.find_members() {
+        if !self.refresh_members() {
             return false;
         }
         let stopped =
@@ -278,8 +278,8 @@ impl ProcessTree {
 
     /// Scans for the job's processes, and updates `members`. Returns false if processes cannot be
     /// listed.
-    fn find_members(&mut self) -> bool {
-        let Some(mut others) = self.source.and_then(ProcessSource::processes) else {
+    fn refresh_members(&mut self) -> bool {
+        let Some(mut others) = self.source.and_then(ProcessListSource::processes) else {
             self.members.retain(|member| kill(member.pid, None).is_ok());
             return false;
         };
@@ -287,20 +287,20 @@ impl ProcessTree {
         let mut members: Vec<_> = others
             .extract_if(.., |other| other.parent == this)
             .collect();
-        add_descendants(&mut members, &mut others);
+        move_descendants_to_members(&mut members, &mut others);
         if !self.adopts_orphans {
             let leader = others.iter().find(|other| other.pid == self.callers_group);
             let caller = leader.map(|leader| leader.parent);
             members.extend(others.extract_if(.., |other| {
-                self.is_known(other) || self.is_orphan_in_our_group(other, caller)
+                self.is_known_member(other) || self.is_orphan_in_our_group(other, caller)
             }));
-            add_descendants(&mut members, &mut others);
+            move_descendants_to_members(&mut members, &mut others);
         }
         self.members = members;
         true
     }
 
-    fn is_known(&self, process: &Process) -> bool {
+    fn is_known_member(&self, process: &Process) -> bool {
         Some(process.pid) == self.command
             || Some(process.group) == self.own_group
             || self.members.iter().any(|member| member.pid == process.pid)
@@ -341,7 +341,7 @@ pub(crate) fn reap_children() -> ReapedChildren {
 
 /// Makes this process the parent of its orphaned descendants. Returns false if the system does not
 /// support that.
-fn adopt_orphans() -> bool {
+fn enable_orphan_adoption() -> bool {
     #[cfg(target_os = "linux")]
     return nix::sys::prctl::set_child_subreaper(true).is_ok();
     #[cfg(not(target_os = "linux"))]
@@ -350,18 +350,18 @@ fn adopt_orphans() -> bool {
 
 /// Returns the `members` to which a nested `redlock run` forwards `signal`. We skip them, because
 /// many programs treat a second SIGTERM as a request to exit immediately.
-fn nested_job_members(members: &[Process], signal: Signal) -> Vec<Process> {
+fn members_signaled_by_nested_run(members: &[Process], signal: Signal) -> Vec<Process> {
     let mut nested = Vec::new();
     if !matches!(signal, Signal::SIGKILL | Signal::SIGSTOP | Signal::SIGCONT) {
         let mut others = members.to_vec();
         nested.extend(others.extract_if(.., |member| member.is_watchdog));
-        add_descendants(&mut nested, &mut others);
+        move_descendants_to_members(&mut nested, &mut others);
     }
     nested
 }
 
 /// Moves the descendants of `members` from `others` to the end of `members`.
-fn add_descendants(members: &mut Vec<Process>, others: &mut Vec<Process>) {
+fn move_descendants_to_members(members: &mut Vec<Process>, others: &mut Vec<Process>) {
     let mut next = 0;
     while let Some(parent) = members.get(next).map(|member| member.pid) {
         members.extend(others.extract_if(.., |other| other.parent == parent));

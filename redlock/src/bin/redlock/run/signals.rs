@@ -52,7 +52,7 @@ impl SignalIntent {
         }
     }
 
-    fn ends_by_default(self) -> bool {
+    fn terminates_by_default(self) -> bool {
         matches!(self, Self::End | Self::Custom)
     }
 }
@@ -86,8 +86,9 @@ impl Signals {
         let handled = HANDLED_SIGNALS
             .into_iter()
             .filter(|signal| !ignored.contains(*signal));
-        let inbox = Inbox::new(handled.collect())
-            .map_err(|error| FatalError::system("failed to set up signal handling", &error))?;
+        let inbox = Inbox::new(handled.collect()).map_err(|error| {
+            FatalError::system_call_failed("failed to set up signal handling", &error)
+        })?;
         Ok(Self {
             inbox,
             taken: VecDeque::new(),
@@ -105,7 +106,7 @@ impl Signals {
             Some(received) => received,
             None => self.inbox.next().await,
         };
-        self.was_asked_to_end |= SignalIntent::of(received.signal).ends_by_default();
+        self.was_asked_to_end |= SignalIntent::of(received.signal).terminates_by_default();
         received
     }
 
@@ -123,17 +124,17 @@ impl Signals {
             let signal = self.next().await.signal;
             match SignalIntent::of(signal) {
                 SignalIntent::End | SignalIntent::Custom => return signal,
-                SignalIntent::Stop => self.stop_process(signal),
+                SignalIntent::Stop => self.suspend_own_process(signal),
                 SignalIntent::Continue => {}
             }
         }
     }
 
     /// Returns the terminating signals that have already arrived, without waiting.
-    pub(crate) fn take_terminating(&mut self) -> Vec<ReceivedSignal> {
+    pub(crate) fn drain_terminating(&mut self) -> Vec<ReceivedSignal> {
         self.drain_inbox();
         let is_ending =
-            |received: &ReceivedSignal| SignalIntent::of(received.signal).ends_by_default();
+            |received: &ReceivedSignal| SignalIntent::of(received.signal).terminates_by_default();
         let ending: Vec<_> = self.taken.iter().copied().filter(is_ending).collect();
         self.taken.retain(|received| !is_ending(received));
         self.was_asked_to_end |= !ending.is_empty();
@@ -144,7 +145,7 @@ impl Signals {
     /// the process is continued.
     // NOTE: a SIGCONT between the check and the stop is lost, as in any program that handles
     // SIGTSTP. A second Ctrl-Z and `fg` repair that.
-    pub(crate) fn stop_process(&mut self, signal: Signal) {
+    pub(crate) fn suspend_own_process(&mut self, signal: Signal) {
         let has_terminal = Terminal::open().exists();
         self.drain_inbox();
         if self
@@ -179,8 +180,8 @@ impl Signals {
 /// Stops this process and the rest of its group together. Returns once the process is continued.
 // NOTE: do not read our copy of the signal and stop later. The shell may answer the stop of a
 // calling script with SIGCONT, which cancels only a signal that is still pending. On systems other
-// than Linux the inbox may take the copy all the same, and `Signals::stop_process` then does the
-// rest.
+// than Linux the inbox may take the copy all the same, and `Signals::suspend_own_process` then does
+// the rest.
 pub(crate) fn stop_own_group(signal: Signal) {
     if !group_leads_session() {
         send_to_own_group(signal);

@@ -42,9 +42,9 @@ use self::forwarding::SignalForwarding;
 pub(crate) use self::timing::JobTiming;
 use crate::options::Run;
 use crate::output::{FatalError, Output};
-use crate::run::process_tree::{KILL_TIMEOUT, Reach};
+use crate::run::process_tree::{EXIT_TIMEOUT_AFTER_SIGKILL, Reach};
 use crate::run::signals::{ReceivedSignal, SignalIntent, Signals, stop_own_group};
-use crate::run::terminal::{self, StopReaction, Terminal};
+use crate::run::terminal::{self, CommandStopReaction, Terminal};
 use crate::run::watchdog::{HEARTBEAT_TIMEOUT, Moment, Order, Report, Watchdog};
 use crate::status::Exit;
 
@@ -155,8 +155,8 @@ impl<'a> Supervisor<'a> {
     pub(crate) async fn run(mut self) -> Result<JobEnd, FatalError> {
         let job_end = self.supervise().await;
         self.watchdog.shut_down().await;
-        if let Some(command) = self.watchdog.command() {
-            self.terminal.take_back(command);
+        if let Some(command) = self.watchdog.command_pid() {
+            self.terminal.take_back_from_command(command);
         }
         job_end
     }
@@ -166,7 +166,7 @@ impl<'a> Supervisor<'a> {
     async fn supervise(&mut self) -> Result<JobEnd, FatalError> {
         // Renew the lease before the job starts, if a slow acquisition has left little of it.
         self.renew_if_late().await;
-        if let Some(received) = self.signals.take_terminating().first() {
+        if let Some(received) = self.signals.drain_terminating().first() {
             return Ok(JobEnd::Exited(Exit::Signal(received.signal as i32)));
         }
         // Send the watchdog its first deadline, which makes it start the job.
@@ -181,10 +181,10 @@ impl<'a> Supervisor<'a> {
                 biased;
                 report = self.watchdog.next_report() => match report? {
                     Report::Stopped(signal) => self.on_command_stopped(signal).await?,
-                    report => self.handle_report(report).await,
+                    report => self.handle_watchdog_report(report).await,
                 },
                 received = self.signals.next() => self.handle_signal(received).await?,
-                () = self.guard.expiring(self.timing.sigterm_lead_time()), if self.shutdown.is_none() => {}
+                () = self.guard.expiring(self.timing.validity_left_at_sigterm()), if self.shutdown.is_none() => {}
                 () = sleep(self.timing.heartbeat_interval()) => {}
             }
             if let Some(job_end) = self.job_end() {
@@ -211,13 +211,13 @@ impl<'a> Supervisor<'a> {
             return;
         }
         let now = Moment::now();
-        if let Some((reason, message)) = self.reason_to_end(now) {
+        if let Some((reason, message)) = self.reason_to_terminate_job(now) {
             self.shutdown = Some(Shutdown {
                 reason,
                 grace_end: now.after(self.timing.grace),
             });
             if !self.timing.grace.is_zero() {
-                self.forward(Signal::SIGTERM, Reach::All).await;
+                self.forward_signal(Signal::SIGTERM, Reach::All).await;
             }
             self.output
                 .warn(&format!("{message}; terminating the command"));
@@ -226,17 +226,17 @@ impl<'a> Supervisor<'a> {
         {
             // Send SIGTERM to the processes that have outlived the command. The background
             // processes of a script ignore Ctrl-C, and would keep the lock forever.
-            self.forward(Signal::SIGTERM, Reach::All).await;
+            self.forward_signal(Signal::SIGTERM, Reach::All).await;
             self.output
                 .warn("the command has exited but left processes running; terminating them");
         }
     }
 
-    fn reason_to_end(&self, now: Moment) -> Option<(LossReason, String)> {
+    fn reason_to_terminate_job(&self, now: Moment) -> Option<(LossReason, String)> {
         let held = now.since(self.started_at);
-        if let Some(reason) = self.loss_reason() {
+        if let Some(reason) = self.lock_loss_reason() {
             Some((reason, format!("the lock was lost ({reason})")))
-        } else if self.guard.validity() <= self.timing.sigterm_lead_time() {
+        } else if self.guard.validity() <= self.timing.validity_left_at_sigterm() {
             let message = "the lock cannot be renewed, and is about to expire";
             Some((LossReason::Deadline, message.to_owned()))
         } else if self
@@ -260,7 +260,7 @@ impl<'a> Supervisor<'a> {
             .is_some_and(|shutdown| shutdown.reason == LossReason::Deadline);
         if !validity.is_zero() {
             self.lease_end = Some(now.after(self.timing.usable_validity(validity)));
-        } else if self.loss_reason() == Some(LossReason::Quorum) && !was_expected {
+        } else if self.lock_loss_reason() == Some(LossReason::Quorum) && !was_expected {
             self.lease_end = None;
         }
         let grace_end = self.shutdown.map(|shutdown| shutdown.grace_end);
@@ -272,19 +272,19 @@ impl<'a> Supervisor<'a> {
 
     async fn handle_signal(&mut self, received: ReceivedSignal) -> Result<(), FatalError> {
         let signal = received.signal;
-        let reach = self.reach_of(received);
+        let reach = self.reach_for_signal(received);
         match SignalIntent::of(signal) {
-            SignalIntent::End | SignalIntent::Custom => self.forward(signal, reach).await,
-            SignalIntent::Continue => self.watchdog.signal(signal, reach).await,
+            SignalIntent::End | SignalIntent::Custom => self.forward_signal(signal, reach).await,
+            SignalIntent::Continue => self.watchdog.signal_job(signal, reach).await,
             SignalIntent::Stop => {
                 self.suspend_job(signal, reach).await?;
-                self.signals.stop_process(signal);
+                self.signals.suspend_own_process(signal);
             }
         }
         Ok(())
     }
 
-    fn reach_of(&self, received: ReceivedSignal) -> Reach {
+    fn reach_for_signal(&self, received: ReceivedSignal) -> Reach {
         if received.is_from_terminal {
             Reach::OutsideCallersGroup
         } else if SignalIntent::of(received.signal) != SignalIntent::Custom {
@@ -296,12 +296,12 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    async fn forward(&mut self, signal: Signal, reach: Reach) {
-        let reach = self.forwarding.route(signal, reach);
-        self.watchdog.signal(signal, reach).await;
+    async fn forward_signal(&mut self, signal: Signal, reach: Reach) {
+        let reach = self.forwarding.record_and_choose_reach(signal, reach);
+        self.watchdog.signal_job(signal, reach).await;
         if matches!(signal, Signal::SIGTERM | Signal::SIGHUP) {
             // Send SIGCONT too, as shells do, because a stopped process cannot handle the signal.
-            self.watchdog.signal(Signal::SIGCONT, reach).await;
+            self.watchdog.signal_job(Signal::SIGCONT, reach).await;
         }
     }
 
@@ -314,20 +314,22 @@ impl<'a> Supervisor<'a> {
             match self.watchdog.next_report().await? {
                 Report::Suspended => return Ok(()),
                 // This ignores a report that the command has stopped, which our order has caused.
-                report => self.handle_report(report).await,
+                report => self.handle_watchdog_report(report).await,
             }
         }
     }
 
     async fn on_command_stopped(&mut self, signal: i32) -> Result<(), FatalError> {
-        let (Some(command), Ok(signal)) = (self.watchdog.command(), Signal::try_from(signal))
+        let (Some(command), Ok(signal)) = (self.watchdog.command_pid(), Signal::try_from(signal))
         else {
             return Ok(());
         };
-        match self.terminal.handle_stop(command, signal) {
-            StopReaction::Nothing => {}
-            StopReaction::Continue => self.watchdog.signal(Signal::SIGCONT, Reach::All).await,
-            StopReaction::StopOwnGroup => {
+        match self.terminal.handle_command_stop(command, signal) {
+            CommandStopReaction::Nothing => {}
+            CommandStopReaction::Continue => {
+                self.watchdog.signal_job(Signal::SIGCONT, Reach::All).await
+            }
+            CommandStopReaction::StopOwnGroup => {
                 self.suspend_job(signal, Reach::All).await?;
                 stop_own_group(signal);
             }
@@ -335,7 +337,7 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    async fn handle_report(&mut self, report: Report) {
+    async fn handle_watchdog_report(&mut self, report: Report) {
         match report {
             Report::Ended(exit) => self.on_command_ended(exit).await,
             Report::Forbidden(pid) => self.output.warn(&format!(
@@ -361,17 +363,17 @@ impl<'a> Supervisor<'a> {
     async fn on_command_ended(&mut self, exit: Exit) {
         self.exit = Some(exit);
         for (signal, reach) in self.forwarding.on_command_ended(exit) {
-            self.forward(signal, reach).await;
+            self.forward_signal(signal, reach).await;
         }
-        if let Some(command) = self.watchdog.command()
-            && self.terminal.take_back(command)
+        if let Some(command) = self.watchdog.command_pid()
+            && self.terminal.take_back_from_command(command)
             && exit == Exit::Signal(Signal::SIGINT as i32)
         {
             // Pass SIGINT on to our own process group. The command had the terminal, so Ctrl-C
             // reached only the command, but it must end a calling script too.
             terminal::send_to_own_group(Signal::SIGINT);
         }
-        if let Exit::Signal(signal) = self.forwarding.own_exit(exit)
+        if let Exit::Signal(signal) = self.forwarding.exit_for_redlock(exit)
             && let Ok(signal) = Signal::try_from(signal)
             && SignalIntent::of(signal) == SignalIntent::Custom
             && self.terminal.is_in_foreground()
@@ -379,14 +381,16 @@ impl<'a> Supervisor<'a> {
             // The command has died of a signal such as SIGUSR1, which we had forwarded to the
             // command alone. The signal was evidently meant to end the job, so send it to the rest
             // of the command's process group too.
-            self.forward(signal, Reach::CommandsGroup).await;
+            self.forward_signal(signal, Reach::CommandsGroup).await;
         }
         // Forward the signals that have arrived but are still unread. A signal to the whole process
         // group can end the command before this process reads its own copy.
-        for received in self.signals.take_terminating() {
-            self.forward(received.signal, self.reach_of(received)).await;
+        for received in self.signals.drain_terminating() {
+            self.forward_signal(received.signal, self.reach_for_signal(received))
+                .await;
         }
-        self.terminate_rest_at = Some(Moment::now().after(self.timing.linger_time()));
+        self.terminate_rest_at =
+            Some(Moment::now().after(self.timing.leftover_process_sigterm_delay()));
     }
 
     /// Returns how the job ended, or `None` while the lock must still be held.
@@ -394,9 +398,11 @@ impl<'a> Supervisor<'a> {
         if let Some(Shutdown { reason, .. }) = self.shutdown {
             // The job is being ended. Keep the lock until all its processes are gone, even if one
             // survives SIGKILL. Give up on such a process only when the lease is over and SIGKILL
-            // was sent more than `KILL_TIMEOUT` ago.
+            // was sent more than `EXIT_TIMEOUT_AFTER_SIGKILL` ago.
             let has_given_up = !self.guard.is_valid()
-                && self.killed_at.is_some_and(|at| at.elapsed() > KILL_TIMEOUT);
+                && self
+                    .killed_at
+                    .is_some_and(|at| at.elapsed() > EXIT_TIMEOUT_AFTER_SIGKILL);
             let survivors = if self.is_gone {
                 Survivors::Nothing
             } else {
@@ -407,10 +413,10 @@ impl<'a> Supervisor<'a> {
         let exit = self
             .exit
             .filter(|exit| self.is_gone || self.forwarding.ended_by_itself(*exit));
-        exit.map(|exit| JobEnd::Exited(self.forwarding.own_exit(exit)))
+        exit.map(|exit| JobEnd::Exited(self.forwarding.exit_for_redlock(exit)))
     }
 
-    fn loss_reason(&self) -> Option<LossReason> {
+    fn lock_loss_reason(&self) -> Option<LossReason> {
         self.guard.lost().now_or_never()
     }
 }

@@ -38,7 +38,7 @@ impl<'a> LockTarget<'a> {
     }
 
     /// Returns a request that waits for the lock.
-    pub(crate) fn lock(&self, redlock: &Redlock) -> LockRequest {
+    pub(crate) fn waiting_request(&self, redlock: &Redlock) -> LockRequest {
         match self {
             Self::Exclusive(names) => redlock.lock(&names[..]),
             Self::Shared(names) => redlock.lock_shared(&names[..]),
@@ -47,7 +47,7 @@ impl<'a> LockTarget<'a> {
     }
 
     /// Returns a request that does not wait.
-    pub(crate) fn try_lock(&self, redlock: &Redlock) -> LockRequest {
+    pub(crate) fn non_waiting_request(&self, redlock: &Redlock) -> LockRequest {
         match self {
             Self::Exclusive(names) => redlock.try_lock(&names[..]),
             Self::Shared(names) => redlock.try_lock_shared(&names[..]),
@@ -56,7 +56,7 @@ impl<'a> LockTarget<'a> {
     }
 
     /// Returns the alternative resources. Locking any one of them is enough.
-    pub(crate) fn choices(&self) -> Vec<Resource> {
+    pub(crate) fn alternative_resources(&self) -> Vec<Resource> {
         match self {
             Self::Exclusive(names) | Self::Shared(names) => vec![Resource::from(&names[..])],
             Self::Slots { slots, .. } => slots.iter().map(Resource::from).collect(),
@@ -82,7 +82,7 @@ impl<'a> LockTarget<'a> {
     }
 
     /// Returns the number of the slot that `guard` holds.
-    pub(crate) fn slot(&self, guard: &Guard) -> Option<usize> {
+    pub(crate) fn held_slot_number(&self, guard: &Guard) -> Option<usize> {
         let Self::Slots { slots, .. } = self else {
             return None;
         };

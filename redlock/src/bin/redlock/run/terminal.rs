@@ -19,7 +19,7 @@ pub(crate) struct Terminal {
 }
 
 /// What to do about a command that has stopped.
-pub(crate) enum StopReaction {
+pub(crate) enum CommandStopReaction {
     Nothing,
     /// Continue the command, because it now has the terminal.
     Continue,
@@ -43,43 +43,47 @@ impl Terminal {
 
     /// Whether the process group of `redlock` is in the foreground.
     pub(crate) fn is_in_foreground(&self) -> bool {
-        self.foreground() == Some(self.group)
+        self.foreground_group() == Some(self.group)
     }
 
     /// Handles the command being stopped by `signal`, lending it the terminal if it needs it.
-    pub(crate) fn handle_stop(&mut self, command: Pid, signal: Signal) -> StopReaction {
+    pub(crate) fn handle_command_stop(
+        &mut self,
+        command: Pid,
+        signal: Signal,
+    ) -> CommandStopReaction {
         // Do nothing unless there is a terminal and the command leads its own process group. In the
         // group of `redlock`, both processes get the terminal's signals anyway.
         if !self.exists() || getpgid(Some(command)) != Ok(command) {
-            return StopReaction::Nothing;
+            return CommandStopReaction::Nothing;
         }
         let wants_terminal = matches!(signal, Signal::SIGTTIN | Signal::SIGTTOU);
         if wants_terminal && self.is_in_foreground() {
             self.is_lent = self.set_foreground(command);
             if self.is_lent {
-                return StopReaction::Continue;
+                return CommandStopReaction::Continue;
             }
-            return StopReaction::Nothing;
+            return CommandStopReaction::Nothing;
         }
-        if wants_terminal && self.foreground() != Some(command) {
+        if wants_terminal && self.foreground_group() != Some(command) {
             // Stop our own process group too, and do so at once. A shell sends no SIGCONT for `fg`
             // while it believes that the job runs.
             send_to_own_group(signal);
-        } else if signal == Signal::SIGTSTP && self.take_back(command) {
-            return StopReaction::StopOwnGroup;
+        } else if signal == Signal::SIGTSTP && self.take_back_from_command(command) {
+            return CommandStopReaction::StopOwnGroup;
         }
-        StopReaction::Nothing
+        CommandStopReaction::Nothing
     }
 
     /// Takes the terminal back from the command. Returns false if we did not lend it to the
     /// command, or the command no longer has it.
-    pub(crate) fn take_back(&mut self, command: Pid) -> bool {
+    pub(crate) fn take_back_from_command(&mut self, command: Pid) -> bool {
         std::mem::take(&mut self.is_lent)
-            && self.foreground() == Some(command)
+            && self.foreground_group() == Some(command)
             && self.set_foreground(self.group)
     }
 
-    fn foreground(&self) -> Option<Pid> {
+    fn foreground_group(&self) -> Option<Pid> {
         let group = tcgetpgrp(self.device.as_ref()?).ok()?;
         Some(Pid::from_raw(group.as_raw_nonzero().get()))
     }

@@ -35,16 +35,16 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long a job gets to handle Ctrl-Z before we force it to stop. An editor, for example,
 /// restores the terminal first.
-const SUSPEND_TIMEOUT: Duration = Duration::from_millis(250);
+const VOLUNTARY_SUSPEND_TIMEOUT: Duration = Duration::from_millis(250);
 /// How often to scan the job for changes that the system does not signal to us.
 const JOB_SCAN_INTERVAL: Duration = Duration::from_millis(500);
 /// How often to check whether a job that is being suspended has stopped.
-const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
+const SUSPENDING_JOB_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const MIN_PERMISSION_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// A check scans every process on the host, so the interval between checks is this many times as
 /// long as the last check took.
-const PERMISSION_CHECK_INTERVAL_FACTOR: u32 = 200;
+const PERMISSION_CHECK_INTERVAL_TO_COST_RATIO: u32 = 200;
 
 /// Runs this process as the watchdog. Its standard input is the link to `redlock`.
 pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
@@ -84,7 +84,7 @@ pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
             deadline,
             last_order_at: now,
             scanned_at: now,
-            permission: PermissionCheck::new(now),
+            permission: SignalPermissionCheck::new(now),
             state: JobState::Running,
         };
         watcher.run(children).await;
@@ -108,9 +108,10 @@ fn start_command(
     // Give the command its own group in two more cases. If processes cannot be listed, a separate
     // group is the only way to signal the job without signalling the caller. And a group from
     // outside our PID namespace has the id 0, so the command cannot join it.
-    let has_own_group = !may_share || !processes.can_be_listed() || callers_group.as_raw() == 0;
+    let has_own_group =
+        !may_share || !processes.can_list_processes() || callers_group.as_raw() == 0;
     let _ = setpgid(Pid::this(), Pid::this());
-    let early = Signals::listen().map(|mut signals| signals.take_terminating());
+    let early = Signals::listen().map(|mut signals| signals.drain_terminating());
     let group = (!has_own_group).then_some(callers_group);
     let command = match child::start(command, input, group) {
         Ok(command) => command,
@@ -145,7 +146,7 @@ struct JobWatcher {
     /// When `redlock` last gave an order.
     last_order_at: Moment,
     scanned_at: Moment,
-    permission: PermissionCheck,
+    permission: SignalPermissionCheck,
     state: JobState,
 }
 
@@ -180,15 +181,15 @@ impl JobWatcher {
             }
             // Read all waiting orders from `redlock` before checking the deadline at which the job
             // is killed, because one of the orders may postpone that deadline.
-            if self.state != JobState::Gone && !self.link.has_more() {
+            if self.state != JobState::Gone && !self.link.has_buffered_message() {
                 self.kill_or_freeze_if_due().await;
                 self.report_changes().await;
-                self.check_permission().await;
+                self.report_unsignalable_process().await;
             }
         }
     }
 
-    async fn check_permission(&mut self) {
+    async fn report_unsignalable_process(&mut self) {
         let now = Moment::now();
         // Look for a process of the job that we may not signal. Skip this if the deadline for
         // killing the job is near, because the process scan is slow and must not delay SIGKILL.
@@ -233,9 +234,11 @@ impl JobWatcher {
 
     async fn suspend(&mut self, signal: Signal, reach: Reach) {
         self.processes.signal(signal, reach);
-        let limit = self.deadline.min(Moment::now().after(SUSPEND_TIMEOUT));
+        let limit = self
+            .deadline
+            .min(Moment::now().after(VOLUNTARY_SUSPEND_TIMEOUT));
         while Moment::now() < limit && !self.processes.is_stopped() {
-            sleep(STOP_POLL_INTERVAL).await;
+            sleep(SUSPENDING_JOB_POLL_INTERVAL).await;
         }
         self.freeze();
         self.report_changes().await;
@@ -257,7 +260,7 @@ impl JobWatcher {
         } else if now >= self.deadline {
             self.processes.kill();
             self.state = JobState::Killed;
-            let forbidden = self.processes.forbidden_process().map(Pid::as_raw);
+            let forbidden = self.processes.find_unsignalable_process().map(Pid::as_raw);
             self.link.send(&Report::Killing { forbidden }).await;
         } else if now.since(self.last_order_at) > HEARTBEAT_TIMEOUT
             // Freeze the job while `redlock` is stopped and cannot renew the lease. Repeat that
@@ -282,17 +285,18 @@ impl JobWatcher {
             self.link.send(&report).await;
         }
         let now = Moment::now();
-        if self.processes.is_gone() {
+        if self.processes.have_all_exited() {
             self.state = JobState::Gone;
             self.link.send(&Report::Gone).await;
         } else if self.state == JobState::Running && now.since(self.scanned_at) > JOB_SCAN_INTERVAL
         {
             self.scanned_at = now;
-            self.processes.remember_members();
+            self.processes.remember_members_unless_adopting();
             // Report that the job waits for the terminal only if `redlock` is in the foreground.
-            // `waits_for_terminal` is a guess. In the background `redlock` reacts to the report by
-            // stopping, so a wrong guess would stop a healthy job.
-            if self.terminal.is_in_foreground() && self.processes.waits_for_terminal() {
+            // `command_group_waits_for_terminal` is a guess. In the background `redlock` reacts to
+            // the report by stopping, so a wrong guess would stop a healthy job.
+            if self.terminal.is_in_foreground() && self.processes.command_group_waits_for_terminal()
+            {
                 let report = Report::Stopped(Signal::SIGTTIN as i32);
                 self.link.send(&report).await;
             }
@@ -302,11 +306,11 @@ impl JobWatcher {
 
 /// Periodically looks for a process of the job that the watchdog may not signal, such as one
 /// started by `sudo`. Stops once it has found one.
-struct PermissionCheck {
+struct SignalPermissionCheck {
     due: Option<Moment>,
 }
 
-impl PermissionCheck {
+impl SignalPermissionCheck {
     fn new(now: Moment) -> Self {
         let due = (!geteuid().is_root()).then(|| now.after(MIN_PERMISSION_CHECK_INTERVAL));
         Self { due }
@@ -315,10 +319,10 @@ impl PermissionCheck {
     /// Runs a check if one is due, and returns the process that it found, if any.
     fn run_if_due(&mut self, processes: &mut ProcessTree, now: Moment) -> Option<Pid> {
         self.due.take_if(|due| *due <= now)?;
-        let found = processes.forbidden_process();
+        let found = processes.find_unsignalable_process();
         let interval = Moment::now()
             .since(now)
-            .saturating_mul(PERMISSION_CHECK_INTERVAL_FACTOR);
+            .saturating_mul(PERMISSION_CHECK_INTERVAL_TO_COST_RATIO);
         let interval = interval.clamp(MIN_PERMISSION_CHECK_INTERVAL, MAX_PERMISSION_CHECK_INTERVAL);
         self.due = found.is_none().then(|| now.after(interval));
         found

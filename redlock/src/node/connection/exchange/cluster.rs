@@ -11,7 +11,7 @@ use crate::failpoint::planted;
 use crate::node::Request;
 use crate::node::connection::calls::InFlightCall;
 use crate::node::connection::lanes::Lane;
-use crate::node::connection::{CallError, Pending, Session};
+use crate::node::connection::{CallError, PendingRequest, Session};
 
 /// How long a call to a cluster may take, unless the node timeout is longer. Without this timeout,
 /// the calls to a hung shard would fill the backlog that all shards share.
@@ -20,7 +20,7 @@ pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 impl<S: Session + 'static> Exchange<'_, S> {
     /// Adds `first` and up to `max_others` other ready requests to their lanes, and sends a call in
     /// each idle lane.
-    pub(super) fn send_in_lanes(&mut self, first: Option<Pending>, max_others: usize) {
+    pub(super) fn send_in_lanes(&mut self, first: Option<PendingRequest>, max_others: usize) {
         let others = std::iter::from_fn(|| self.inbox.try_next()).take(max_others);
         let ready: Vec<_> = first.into_iter().chain(others).collect();
         let mut idle = Vec::new();
@@ -31,7 +31,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
             }
         }
         for lane in idle {
-            self.advance_lane(lane);
+            self.send_next_call_in_lane(lane);
         }
     }
 
@@ -52,12 +52,12 @@ impl<S: Session + 'static> Exchange<'_, S> {
             // precedes a retried acquire, it could run after that acquire and delete its key.
             if planted("lane-goes-on-after-timeout") {
                 self.dispatch_response(call, response)?;
-                self.advance_lane(lane);
+                self.send_next_call_in_lane(lane);
                 return Ok(());
             }
             let waiting = self.lanes.close(&lane).into_iter();
             call.requests
-                .extend(waiting.filter_map(|pending| self.admit(pending)));
+                .extend(waiting.filter_map(|pending| self.filter_sendable(pending)));
             return self.dispatch_response(call, response);
         }
         self.note_response_time(call.sent_at.elapsed());
@@ -70,16 +70,19 @@ impl<S: Session + 'static> Exchange<'_, S> {
         } else {
             self.dispatch_response(call, response)?;
         }
-        self.advance_lane(lane);
+        self.send_next_call_in_lane(lane);
         Ok(())
     }
 
     /// Sends the next call of `lane`, if a request in it is still needed.
-    fn advance_lane(&mut self, lane: Lane) {
-        while let Some(next) = self.lanes.next_call(&lane, self.session.limits().keys) {
+    fn send_next_call_in_lane(&mut self, lane: Lane) {
+        while let Some(next) = self
+            .lanes
+            .take_next_batch(&lane, self.session.limits().keys)
+        {
             let requests: Vec<_> = next
                 .into_iter()
-                .filter_map(|pending| self.admit(pending))
+                .filter_map(|pending| self.filter_sendable(pending))
                 .collect();
             if !requests.is_empty() {
                 let call = self.session.call(&requests, None);
@@ -88,13 +91,13 @@ impl<S: Session + 'static> Exchange<'_, S> {
             }
         }
         if self.watched_lane.is_none() {
-            self.watch_oldest_call();
+            self.watch_oldest_call_for_stall();
         }
     }
 
     /// Watches the oldest call in flight to decide whether the cluster has stalled. Responses in
     /// other lanes prove nothing, because they may come from other shards.
-    fn watch_oldest_call(&mut self) {
+    fn watch_oldest_call_for_stall(&mut self) {
         let Some(oldest) = self
             .in_flight
             .oldest_first()
@@ -108,7 +111,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         // new connection could then overtake its acquire on the old one.
         self.state
             .stall
-            .start(Instant::now() + self.usual_round_trip());
+            .start(Instant::now() + self.fastest_round_trip());
         self.state.stall.set_silent_key(first_key(oldest));
     }
 }

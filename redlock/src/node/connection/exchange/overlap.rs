@@ -17,31 +17,31 @@ use crate::node::connection::calls::InFlightCall;
 /// How many calls the waiting requests are split into.
 const OVERLAPPING_CALLS: usize = 3;
 /// The minimum size of these calls, because smaller ones are not worth their overhead.
-const MIN_REQUESTS_PER_CALL: usize = 8;
+const MIN_REQUESTS_PER_OVERLAPPING_CALL: usize = 8;
 /// The longest round trip at which requests are held back. With a longer one, the server would be
 /// idle between calls.
-const MAX_ROUND_TRIP: Duration = Duration::from_micros(200);
+const MAX_ROUND_TRIP_FOR_OVERLAP: Duration = Duration::from_micros(200);
 /// If the latest response took longer than this, requests are sent immediately, because the network
 /// may have changed.
-const MAX_RESPONSE_TIME: Duration = Duration::from_millis(5);
+const MAX_RESPONSE_TIME_FOR_OVERLAP: Duration = Duration::from_millis(5);
 /// The maximum number of consecutive calls sent ahead of a response. Responses have priority in the
 /// exchange's loop, so without a limit, notices and `INFO` could wait for as long as the load
 /// lasts.
-const MAX_EARLY_CALLS: usize = 32;
+const MAX_CONSECUTIVE_EARLY_CALLS: usize = 32;
 
 impl<S: Session + 'static> Exchange<'_, S> {
     /// Returns how many requests each call should carry. Returns `None` unless many requests are
     /// waiting, and the server is nearby and is the manager's only node.
-    pub(super) fn requests_per_call(&self) -> Option<usize> {
+    pub(super) fn requests_per_overlapping_call(&self) -> Option<usize> {
         let share = self.state.backlog.len() / OVERLAPPING_CALLS;
-        if share < MIN_REQUESTS_PER_CALL
+        if share < MIN_REQUESTS_PER_OVERLAPPING_CALL
             || self.state.is_cluster
-            || self.round_trip? > MAX_ROUND_TRIP
+            || self.round_trip? > MAX_ROUND_TRIP_FOR_OVERLAP
         {
             return None;
         }
         let known = self.state.known.lock();
-        let is_fast = known.response_time <= MAX_RESPONSE_TIME;
+        let is_fast = known.response_time <= MAX_RESPONSE_TIME_FOR_OVERLAP;
         (is_fast && known.eligibility.is_only_node() && !known.has_slots).then_some(share)
     }
 
@@ -51,7 +51,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
     /// NOTE: at least half of the requests must be in flight. The node timeout adapts to how long
     /// calls take, so it would be too short for requests that wait behind many of them.
     pub(super) fn server_has_enough_work(&self) -> bool {
-        if self.in_flight.len() < 2 || self.requests_per_call().is_none() {
+        if self.in_flight.len() < 2 || self.requests_per_overlapping_call().is_none() {
             return false;
         }
         let calls = self.in_flight.oldest_first();
@@ -61,13 +61,13 @@ impl<S: Session + 'static> Exchange<'_, S> {
 
     /// Sends the next call before waking the callers of `completed`, because they may take over
     /// this thread's CPU. Returns `completed` unchanged.
-    pub(super) async fn keep_server_busy(
+    pub(super) async fn send_next_call_early(
         &mut self,
         completed: InFlightCall,
     ) -> Result<InFlightCall, NodeError> {
-        if self.requests_per_call().is_none()
-            || !self.has_room()
-            || self.early_calls == MAX_EARLY_CALLS
+        if self.requests_per_overlapping_call().is_none()
+            || !self.may_send_another_call()
+            || self.early_calls == MAX_CONSECUTIVE_EARLY_CALLS
         {
             return Ok(completed);
         }
@@ -81,6 +81,6 @@ impl<S: Session + 'static> Exchange<'_, S> {
         self.send_batch(Some(first));
         // Let the task that owns the socket write the call.
         tokio::task::yield_now().await;
-        self.in_flight.take_back()
+        self.in_flight.take_put_back_call()
     }
 }

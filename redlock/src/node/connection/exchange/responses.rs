@@ -9,7 +9,7 @@ use super::Exchange;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::connection::calls::InFlightCall;
-use crate::node::connection::{CallError, Pending, Session};
+use crate::node::connection::{CallError, PendingRequest, Session};
 use crate::node::{Reply, Request, Role};
 
 /// The minimum time between two checks of the floor's keys that are triggered by the rejection of a
@@ -44,7 +44,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         let replies = match response {
             Err(CallError::Rejected(error))
                 if (*error.cause() == Cause::Auth || error.kind() == FailureKind::WrongSlots)
-                    && self.has_other_keys(&call.requests) =>
+                    && self.may_be_rejected_for_other_keys(&call.requests) =>
             {
                 self.retry_singly(call.requests, &error);
                 return Ok(());
@@ -54,7 +54,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
                 // script is loaded again. That load waits for the calls in flight, because they may
                 // still succeed if another client loads the script first.
                 self.state.known.lock().handshake_at = Some(Instant::now());
-                self.replay.add(call.requests);
+                self.replay.queue_after_reload(call.requests);
                 return Ok(());
             }
             Err(CallError::Broken(error)) => {
@@ -66,8 +66,9 @@ impl<S: Session + 'static> Exchange<'_, S> {
                 // So drop the response, and send these requests again behind it, as after a closed
                 // connection. Otherwise an acquire could run after its own release, or an old
                 // release could delete a new key.
-                let again = |pending: Pending| pending.into_retry(&self.state.backlog);
-                self.replay.add(call.requests.into_iter().flat_map(again));
+                let again = |pending: PendingRequest| pending.into_retry(&self.state.backlog);
+                self.replay
+                    .queue_after_reload(call.requests.into_iter().flat_map(again));
                 return Ok(());
             }
             Ok(response) => S::decode_replies(&call.requests, response),
@@ -75,7 +76,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         };
         let mut result = Ok(());
         for (pending, reply) in call.requests.into_iter().zip(replies) {
-            self.replay.note_reply();
+            self.replay.reset_reload_count();
             let handled = match reply {
                 Ok(reply) => self.handle_reply(pending, reply),
                 Err(error) => self.handle_error(pending, error),
@@ -88,7 +89,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
     /// Whether the server may have rejected a request because of other keys in its call: another
     /// request's keys, or the floor's keys. An operator can forbid the floor's keys while the
     /// connection is open.
-    fn has_other_keys(&self, requests: &[Pending]) -> bool {
+    fn may_be_rejected_for_other_keys(&self, requests: &[PendingRequest]) -> bool {
         match requests {
             [] => false,
             [only] => {
@@ -104,7 +105,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
     /// Retries each of `requests` in its own call. The server rejected their shared call without
     /// running it, because one key is forbidden or in another slot. The replay preserves their
     /// order, and checks the floor's keys again first.
-    fn retry_singly(&mut self, mut requests: Vec<Pending>, error: &NodeError) {
+    fn retry_singly(&mut self, mut requests: Vec<PendingRequest>, error: &NodeError) {
         let mut known = self.state.known.lock();
         // Learn from the error that the server has hash slots, because a sharded database behind
         // one address does not say so in its `INFO`.
@@ -117,25 +118,33 @@ impl<S: Session + 'static> Exchange<'_, S> {
         for pending in &mut requests {
             pending.needs_own_call = true;
         }
-        self.replay.add(requests);
+        self.replay.queue_after_reload(requests);
     }
 
     /// Handles the failure of one request. The connection only ends if the server is a replica,
     /// because a new connection may lead to the new primary.
-    fn handle_error(&mut self, pending: Pending, error: NodeError) -> Result<(), NodeError> {
-        let release = pending.fail(&error).filter(|_| !error.is_lasting());
+    fn handle_error(&mut self, pending: PendingRequest, error: NodeError) -> Result<(), NodeError> {
+        let release = pending
+            .fail_and_keep_if_release(&error)
+            .filter(|_| !error.is_lasting());
         if *error.cause() == Cause::Replica {
-            self.inbox.keep_release(release);
+            self.inbox.keep_undelivered_release(release);
             return Err(error);
         }
-        if let Some(release) = release.and_then(|release| release.postpone(&self.state.backlog)) {
+        if let Some(release) =
+            release.and_then(|release| release.try_postpone_release(&self.state.backlog))
+        {
             self.postponed.add(release);
         }
         Ok(())
     }
 
     /// Passes one request's reply on to its caller. Fails if the server turns out to be a replica.
-    fn handle_reply(&mut self, mut pending: Pending, mut reply: Reply) -> Result<(), NodeError> {
+    fn handle_reply(
+        &mut self,
+        mut pending: PendingRequest,
+        mut reply: Reply,
+    ) -> Result<(), NodeError> {
         let is_release = matches!(pending.request, Request::Release { .. });
         let mut result = Ok(());
         match &mut reply {
@@ -148,7 +157,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
             }
             // A retried acquire finds its own key if the server has rejected the release before it.
             // Report an error, because after `Held` the caller would not release the key.
-            Reply::Held { value, .. } if pending.is_retry() && pending.has_value(value) => {
+            Reply::Held { value, .. } if pending.is_retry() && pending.has_claim_value(value) => {
                 let detail = "the server rejected the release that cleans up after an earlier \
                     attempt";
                 pending.respond(Err(NodeError::new(Cause::NotReady, detail)));

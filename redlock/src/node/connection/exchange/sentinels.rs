@@ -3,7 +3,7 @@
 use super::Exchange;
 use crate::error::NodeError;
 use crate::node::connection::calls::InFlightCall;
-use crate::node::connection::{CallError, Pending, Session};
+use crate::node::connection::{CallError, PendingRequest, Session};
 use crate::node::primary::Primary;
 use crate::node::{ConnectionState, Request};
 
@@ -13,7 +13,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
     /// Waits until `response`, which has just arrived, counts, and returns it with its `call`. If
     /// the server is cut off, the response to a grant or a renewal is replaced by a rejection.
     /// Fails if the Sentinels name another server.
-    pub(super) async fn await_confirmation(
+    pub(super) async fn await_primary_confirmation(
         &mut self,
         mut call: InFlightCall,
         response: CallResult<S>,
@@ -40,16 +40,16 @@ impl<S: Session + 'static> Exchange<'_, S> {
             // The server may have been replaced and promoted again while this client was paused.
             // That has closed the connection, so check that the server still responds on it.
             Box::pin(self.handshake()).await?;
-            call = self.in_flight.take_back()?;
+            call = self.in_flight.take_put_back_call()?;
         }
-        if !counts && response.is_ok() && call.requests.iter().any(needs_confirmation) {
+        if !counts && response.is_ok() && call.requests.iter().any(needs_primary_confirmation) {
             return Ok((call, Err(CallError::Rejected(rejection))));
         }
         Ok((call, response))
     }
 }
 
-fn needs_confirmation(pending: &Pending) -> bool {
+fn needs_primary_confirmation(pending: &PendingRequest) -> bool {
     !matches!(
         pending.request,
         Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. }

@@ -21,7 +21,7 @@ async fn burst(nodes: usize, response_millis: &[u64], keys_per_call: usize) -> V
         ..Server::new()
     };
     let (server, connection) = server.connect();
-    connection.join(&peers(TTL, TTL, RestartGuard::Off).with_node_count(nodes));
+    connection.join_peers(&peers(TTL, TTL, RestartGuard::Off).with_node_count(nodes));
     let lock = |number| {
         send(
             &connection,
@@ -73,7 +73,7 @@ async fn the_worker_keeps_looking_for_notices_during_a_long_burst() {
         ..Server::new()
     };
     let (server, connection) = server.connect();
-    connection.join(&peers(TTL, TTL, RestartGuard::Off).with_node_count(1));
+    connection.join_peers(&peers(TTL, TTL, RestartGuard::Off).with_node_count(1));
     let lock = |_| send(&connection, acquire(&claim("job", "value")));
     join_all((0..1_000).map(lock)).await;
     let listened_at = server.lock().listened_at.clone();

@@ -90,7 +90,8 @@ impl World {
         let (server, connection) = server.connect();
         let is_crowded = CROWDED_SEEDS.contains(&seed);
         if is_crowded {
-            connection.join(&peers(TTL, Duration::ZERO, RestartGuard::Off).with_node_count(1));
+            connection
+                .join_peers(&peers(TTL, Duration::ZERO, RestartGuard::Off).with_node_count(1));
         }
         Self {
             server,
@@ -181,7 +182,7 @@ impl World {
     async fn writer(&self) -> Verdict {
         let claim = claim("{a}mark", "mark");
         for _ in 0..8 {
-            let [release, mark] = Request::refresh_mark(&claim, TTL);
+            let [release, mark] = Request::refresh_keys_without_lease(&claim, TTL);
             self.send_release(release);
             let marking = send(&self.connection, mark);
             if self.any(&[true, false]) {

@@ -35,7 +35,7 @@ impl Scene {
     /// s.
     async fn new() -> Self {
         let (server, connection) = Server::new().connect();
-        connection.join(&peers(10 * SECOND, SECOND, RestartGuard::MaxTtl));
+        connection.join_peers(&peers(10 * SECOND, SECOND, RestartGuard::MaxTtl));
         let mut scene = Self {
             server,
             connection,

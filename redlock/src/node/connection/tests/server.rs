@@ -11,7 +11,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::clock::Clock;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::transport::CallLimits;
-use crate::node::connection::{Call, CallError, Connection, Notice, Pending, Session, Transport};
+use crate::node::connection::{
+    Call, CallError, Connection, Notice, PendingRequest, Session, Transport,
+};
 use crate::node::primary::Primary;
 use crate::node::{NodeInfo, Reply, Request, Response};
 use crate::protocol::fencing::{FencingToken, hash_tag};
@@ -275,7 +277,7 @@ impl Session for Link {
         self.server.lock().primary.clone()
     }
 
-    fn call(&mut self, requests: &[Pending], _time: Option<u64>) -> Call<Self::RawResponse> {
+    fn call(&mut self, requests: &[PendingRequest], _time: Option<u64>) -> Call<Self::RawResponse> {
         let requests: Vec<_> = requests.iter().map(|it| it.request.clone()).collect();
         let mut server = self.server.lock();
         let (fate, kind) = ((server.fate)(), server.kind);
@@ -286,7 +288,7 @@ impl Session for Link {
         }
     }
 
-    fn decode_replies(_: &[Pending], response: Self::RawResponse) -> Vec<Response> {
+    fn decode_replies(_: &[PendingRequest], response: Self::RawResponse) -> Vec<Response> {
         response
     }
 

@@ -25,7 +25,7 @@ async fn connections_for_an_acquire(delay_seconds: u64, mut first_fate: Option<F
         ..Server::new()
     };
     let (server, connection) = server.connect();
-    connection.join(&peers(TTL, Duration::from_secs(20), RestartGuard::Off));
+    connection.join_peers(&peers(TTL, Duration::from_secs(20), RestartGuard::Off));
     let response = send(&connection, acquire(&claim("order:42", "value"))).await;
     assert!(
         matches!(response, Ok(Ok(Reply::Granted { .. }))),

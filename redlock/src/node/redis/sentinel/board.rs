@@ -17,10 +17,10 @@ use crate::node::redis::url::sentinel::SentinelUrl;
 
 /// How often each Sentinel is polled. A confirmation is valid for twice as long, so the next one
 /// usually arrives in time.
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
+pub(super) const SENTINEL_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The state shared by a node's polling tasks and its connections.
-pub(super) struct Board {
+pub(super) struct SentinelBoard {
     pub(super) url: SentinelUrl,
     pub(super) dialer: Arc<Dialer>,
     /// One for each Sentinel, in the order of the URL.
@@ -63,7 +63,7 @@ pub(super) struct PrimaryDetails {
     pub(super) down_after: Option<Duration>,
 }
 
-impl Board {
+impl SentinelBoard {
     pub(super) fn new(url: SentinelUrl, dialer: Arc<Dialer>) -> Self {
         Self {
             reports: watch::Sender::new(vec![None; url.sentinels.len()]),
@@ -77,7 +77,7 @@ impl Board {
     }
 
     /// Returns how to reach the primary at `address`.
-    pub(super) fn primary_at(&self, address: &Address) -> ConnectionInfo {
+    pub(super) fn primary_connection_info(&self, address: &Address) -> ConnectionInfo {
         let server = address.to_connection_info(&self.url.sentinels[0]);
         server.set_redis_settings(self.url.primary.clone())
     }

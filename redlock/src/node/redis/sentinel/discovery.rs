@@ -10,19 +10,19 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::sleep;
 
-use super::board::{Board, Report};
+use super::board::{Report, SentinelBoard};
 use super::tally::Tally;
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, NodeError};
-use crate::node::connection::Progress;
-use crate::node::redis::grace_period::{GracePeriod, TICK_INTERVAL};
+use crate::node::connection::ConnectProgress;
+use crate::node::redis::grace_period::{GracePeriod, TIME_CHECK_INTERVAL};
 use crate::node::redis::hosts::{Address, HostFailure, combine_failures};
 use crate::node::redis::introspect;
 use crate::node::redis::session::RedisSession;
 
 /// How long the client keeps waiting once it has a majority. A late vote could shorten the restart
 /// guard, and a late connection could reveal another address of the primary.
-const STRAGGLER_TIMEOUT: Duration = Duration::from_millis(250);
+const STRAGGLER_TIMEOUT_AFTER_MAJORITY: Duration = Duration::from_millis(250);
 
 pub(super) struct ChosenPrimary {
     pub(super) addresses: Vec<Address>,
@@ -34,8 +34,8 @@ pub(super) struct ChosenPrimary {
 
 /// Returns a connection to the primary.
 pub(super) async fn connect_to_primary(
-    board: &Board,
-    progress: &Progress,
+    board: &SentinelBoard,
+    progress: &ConnectProgress,
 ) -> Result<(RedisSession, ChosenPrimary), NodeError> {
     board.connecting.send_replace(());
     let mut changes = board.reports.subscribe();
@@ -58,18 +58,18 @@ pub(super) async fn connect_to_primary(
         if let Some(result) = discovery.decide(&reports, Clock::System.now()) {
             return result;
         }
-        progress.set_explanation(discovery.describe_wait());
+        progress.set_timeout_message(discovery.describe_wait());
         tokio::select! {
             biased;
             Some((number, opened)) = opening.next() => discovery.record_connection(number, opened),
             _ = changes.changed() => {}
-            () = sleep(TICK_INTERVAL) => {}
+            () = sleep(TIME_CHECK_INTERVAL) => {}
         }
     }
 }
 
 struct Discovery<'a> {
-    board: &'a Board,
+    board: &'a SentinelBoard,
     candidates: Vec<Candidate>,
     /// When the last connection to a candidate came up.
     opened_at: Option<Moment>,
@@ -129,14 +129,14 @@ impl Discovery<'_> {
         if opened.is_ok() {
             let now = Clock::System.now();
             self.opened_at = Some(now);
-            self.grace_period.not_before(now);
+            self.grace_period.postpone_start_to(now);
             self.board.details_wanted.send_replace(());
         }
         self.candidates[number].opened = Some(opened);
     }
 
     /// Returns all addresses that lead to the server of candidate number `number`.
-    fn addresses_of(&self, number: usize) -> Vec<Address> {
+    fn addresses_of_same_server(&self, number: usize) -> Vec<Address> {
         let own = &self.candidates[number];
         let is_same = |other: &&Candidate| {
             other.address == own.address || own.run_id().is_some() && other.run_id() == own.run_id()
@@ -166,13 +166,16 @@ impl Discovery<'_> {
                 .count();
             let should_give_up =
                 failed == reports.len() || has_waited && errors().any(NodeError::is_lasting);
-            return should_give_up.then(|| Err(self.sentinels_error(reports)));
+            return should_give_up.then(|| Err(self.combine_sentinel_failures(reports)));
         }
         let is_complete = errors().count() + tally.votes().len() == reports.len();
-        let has_majority =
-            |number: &usize| tally.confirmed_at(&self.addresses_of(*number)).is_some();
+        let has_majority = |number: &usize| {
+            tally
+                .majority_confirmed_at(&self.addresses_of_same_server(*number))
+                .is_some()
+        };
         if let Some(winner) = (0..self.candidates.len()).find(has_majority) {
-            let age = tally.age(&self.addresses_of(winner), now);
+            let age = tally.age_as_primary(&self.addresses_of_same_server(winner), now);
             let is_young = age.is_some_and(|age| Some(age) < self.board.dialer.restart_guard());
             let may_be_alias = self
                 .candidates
@@ -180,7 +183,7 @@ impl Discovery<'_> {
                 .any(|candidate| candidate.opened.is_none());
             if self.candidates[winner].is_open() && (is_young && !is_complete || may_be_alias) {
                 let since = *self.majority_at.get_or_insert(now);
-                if now.since(since) < STRAGGLER_TIMEOUT {
+                if now.since(since) < STRAGGLER_TIMEOUT_AFTER_MAJORITY {
                     return None;
                 }
             }
@@ -189,12 +192,12 @@ impl Discovery<'_> {
         if !has_waited {
             return None;
         }
-        self.take_first_connected(&self.newest_candidates(&tally), &tally, now)
+        self.take_first_connected(&self.highest_epoch_candidates(&tally), &tally, now)
     }
 
     /// Returns the numbers of the candidates with the highest epoch. A replica counts only if all
     /// candidates are replicas.
-    fn newest_candidates(&self, tally: &Tally<'_>) -> Vec<usize> {
+    fn highest_epoch_candidates(&self, tally: &Tally<'_>) -> Vec<usize> {
         let rank = |number: usize| {
             let candidate = &self.candidates[number];
             let is_named = tally
@@ -207,7 +210,7 @@ impl Discovery<'_> {
             (
                 is_named,
                 !is_replica,
-                tally.highest_epoch(&self.addresses_of(number)),
+                tally.highest_epoch(&self.addresses_of_same_server(number)),
             )
         };
         let all = || 0..self.candidates.len();
@@ -231,7 +234,7 @@ impl Discovery<'_> {
         else {
             let failure = |number: &usize| {
                 let candidate = &self.candidates[*number];
-                let server = self.board.primary_at(&candidate.address);
+                let server = self.board.primary_connection_info(&candidate.address);
                 Some(HostFailure::new(
                     "primary",
                     &server,
@@ -241,9 +244,9 @@ impl Discovery<'_> {
             let failures: Vec<_> = chosen.iter().map(failure).collect::<Option<_>>()?;
             return Some(Err(combine_failures(&failures)));
         };
-        let addresses = self.addresses_of(number);
+        let addresses = self.addresses_of_same_server(number);
         let choice = ChosenPrimary {
-            age: tally.age(&addresses, now),
+            age: tally.age_as_primary(&addresses, now),
             addresses,
             since: self.opened_at?,
             grace_period: self.grace_period,
@@ -264,7 +267,7 @@ impl Discovery<'_> {
         }
     }
 
-    fn sentinels_error(&self, reports: &[Report]) -> NodeError {
+    fn combine_sentinel_failures(&self, reports: &[Report]) -> NodeError {
         let failure = |(sentinel, report): (_, &Report)| match report {
             Some(Err(error)) => HostFailure::new("Sentinel", sentinel, error.clone()),
             _ => HostFailure::no_response("Sentinel", sentinel),
@@ -275,9 +278,12 @@ impl Discovery<'_> {
 }
 
 /// Connects to `address`, and fails if the server is a replica.
-async fn open_primary(board: &Board, address: &Address) -> Result<PrimaryConnection, NodeError> {
-    let info = board.primary_at(address);
-    let session = RedisSession::open(&board.dialer, &info, &Progress::new()).await?;
+async fn open_primary(
+    board: &SentinelBoard,
+    address: &Address,
+) -> Result<PrimaryConnection, NodeError> {
+    let info = board.primary_connection_info(address);
+    let session = RedisSession::open(&board.dialer, &info, &ConnectProgress::new()).await?;
     let mut run_id = None;
     for command in introspect::role_commands() {
         let asking = session.query(command);
@@ -305,7 +311,7 @@ mod tests {
 
     /// Each character of `servers` describes one of `a`, `b` and `c`: a primary with that digit as
     /// its run id or without one (`p`), a replica (`r`), dead (`-`) or slow (`?`).
-    fn connected<'a>(board: &'a Board, servers: &str, began: Moment) -> Discovery<'a> {
+    fn connected<'a>(board: &'a SentinelBoard, servers: &str, began: Moment) -> Discovery<'a> {
         let mut discovery = Discovery {
             board,
             candidates: Vec::new(),
@@ -374,7 +380,7 @@ mod tests {
         assert!(discovery.decide(&reports("aaa", began), began).is_none());
         let minority = reports("a--", Clock::System.now());
         for tick in 0..=10_u32 {
-            let now = began.after(tick * TICK_INTERVAL);
+            let now = began.after(tick * TIME_CHECK_INTERVAL);
             assert!(discovery.decide(&minority, now).is_none());
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use redis::{Cmd, Value};
 
-use super::board::{Board, PrimaryDetails, Report, Vote};
+use super::board::{PrimaryDetails, Report, SentinelBoard, Vote};
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::CallError;
@@ -22,10 +22,10 @@ pub(super) fn timeline() -> impl Fn(u64) -> Moment {
     move |millis| start.after(Duration::from_millis(millis))
 }
 
-pub(super) fn board(sentinels: usize) -> Arc<Board> {
+pub(super) fn board(sentinels: usize) -> Arc<SentinelBoard> {
     let hosts: Vec<_> = (1..=sentinels).map(|it| format!("{it}.invalid")).collect();
     let url = SentinelUrl::parse(&format!("redis+sentinel://{}/locks", hosts.join(",")));
-    Arc::new(Board::new(url.unwrap(), Arc::new(Dialer::new())))
+    Arc::new(SentinelBoard::new(url.unwrap(), Arc::new(Dialer::new())))
 }
 
 pub(super) fn address(server: char) -> Address {
@@ -59,7 +59,7 @@ pub(super) fn reports(votes: &str, asked_at: Moment) -> Vec<Report> {
 pub(super) fn session(
     respond: impl Fn(Cmd) -> Result<Value, CallError> + Send + Sync + 'static,
 ) -> RedisSession {
-    RedisSession::routed(
+    RedisSession::with_cluster_routing(
         move |command| Box::pin(std::future::ready(respond(command))),
         |_| async {},
     )

@@ -8,22 +8,22 @@ use redis::Value;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::board::{Board, POLL_INTERVAL, Report};
+use super::board::{Report, SENTINEL_POLL_INTERVAL, SentinelBoard};
 use super::discovery::ChosenPrimary;
-use super::replicas::{MIN_SENTINELS, ReplicaCheck};
+use super::replicas::{MIN_SENTINELS_FOR_REPLICA_CHECK, ReplicaCheck};
 use super::tally::Tally;
 use super::warnings::{self, PrimarySupport};
 use crate::clock::{Clock, Moment};
 use crate::failpoint::planted;
 use crate::node::connection::{Call, CallError};
 use crate::node::primary::{CONFIRMATION_TTL, Primary, PrimaryStatus};
-use crate::node::redis::grace_period::{MAX_TICK_GAP, TICK_INTERVAL};
+use crate::node::redis::grace_period::{CLIENT_PAUSE_THRESHOLD, TIME_CHECK_INTERVAL};
 use crate::node::redis::introspect;
-use crate::node::redis::session::{CommandSender, is_never_allowed};
+use crate::node::redis::session::{CommandSender, is_unknown_or_forbidden_command};
 
 /// Tracks the Sentinels' votes for the server of one connection.
-pub(super) struct Follower {
-    board: Arc<Board>,
+pub(super) struct VoteTracker {
+    board: Arc<SentinelBoard>,
     choice: ChosenPrimary,
     status: PrimaryStatus,
     /// Whether the client has connected without a majority, and none has agreed since.
@@ -37,10 +37,10 @@ pub(super) struct Follower {
     replica_query: Option<Call<Value>>,
 }
 
-impl Follower {
+impl VoteTracker {
     /// Returns the chosen server, and the task that keeps its status up to date.
     pub(super) fn start(
-        board: Arc<Board>,
+        board: Arc<SentinelBoard>,
         choice: ChosenPrimary,
         send: CommandSender,
     ) -> (Primary, impl Future<Output = ()>) {
@@ -56,7 +56,7 @@ impl Follower {
                 .map(ToString::to_string)
                 .collect(),
             age: follower.choice.age,
-            short_down_after: warnings::short_down_after(&reports.borrow()),
+            short_down_after: warnings::unsafely_short_down_after(&reports.borrow()),
             status,
         };
         let following = async move {
@@ -66,9 +66,10 @@ impl Follower {
                     Some(answer) = OptionFuture::from(follower.replica_query.as_mut()) => {
                         follower.record_replica_answer(&answer, Clock::System.now());
                     }
-                    _ = timeout(TICK_INTERVAL, reports.changed()) => {}
+                    _ = timeout(TIME_CHECK_INTERVAL, reports.changed()) => {}
                 }
-                follower.update(&reports.borrow_and_update(), Clock::System.now());
+                follower
+                    .update_and_check_majority(&reports.borrow_and_update(), Clock::System.now());
                 if *sender.borrow() != follower.status {
                     sender.send_replace(follower.status.clone());
                 }
@@ -78,7 +79,7 @@ impl Follower {
     }
 
     fn new(
-        board: Arc<Board>,
+        board: Arc<SentinelBoard>,
         choice: ChosenPrimary,
         send: CommandSender,
         reports: &[Report],
@@ -86,7 +87,7 @@ impl Follower {
     ) -> Self {
         let replicas = ReplicaCheck::new(&board.status.lock(), now);
         let mut follower = Self {
-            checks_replicas: board.url.sentinels.len() >= MIN_SENTINELS,
+            checks_replicas: board.url.sentinels.len() >= MIN_SENTINELS_FOR_REPLICA_CHECK,
             board,
             choice,
             status: PrimaryStatus::default(),
@@ -95,39 +96,39 @@ impl Follower {
             replicas,
             replica_query: None,
         };
-        let has_majority = follower.update(reports, now);
+        let has_majority = follower.update_and_check_majority(reports, now);
         follower.awaits_agreement = !has_majority;
         follower
     }
 
     /// Updates the status and the warnings. Returns whether a majority names the server.
-    fn update(&mut self, reports: &[Report], now: Moment) -> bool {
+    fn update_and_check_majority(&mut self, reports: &[Report], now: Moment) -> bool {
         let Self { choice, status, .. } = self;
         let tally = Tally::new(reports, |vote| vote.asked_at >= choice.since);
-        let confirmed_at = tally.confirmed_at(&choice.addresses);
+        let confirmed_at = tally.majority_confirmed_at(&choice.addresses);
         let confirmed_at = confirmed_at.or(planted("sentinels-asked-once").then_some(now));
         if let Some(asked_at) = confirmed_at {
             let until = asked_at.after(CONFIRMATION_TTL);
             status.confirm_until(until);
             if now <= until {
-                self.replicas.reset();
+                self.replicas.reset_to_trusted();
             }
             // The grace period for a majority starts when the next query is due.
             choice
                 .grace_period
-                .not_before(asked_at.after(POLL_INTERVAL));
+                .postpone_start_to(asked_at.after(SENTINEL_POLL_INTERVAL));
             if std::mem::take(&mut self.awaits_agreement) {
                 status.agreed_at = Some(now);
             }
         } else if self.awaits_agreement {
             // The Sentinels disagreed when the client connected, so reconnecting only helps if a
             // majority now agrees on one address.
-            status.successor = tally.winner().map(ToString::to_string);
+            status.successor = tally.majority_address().map(ToString::to_string);
         } else {
-            let other = tally.majority_against(&choice.addresses);
+            let other = tally.rival_address_if_outvoted(&choice.addresses);
             status.successor = other.map(ToString::to_string);
         }
-        status.is_disputed = confirmed_at.is_none() && tally.disputes(&choice.addresses);
+        status.is_disputed = confirmed_at.is_none() && tally.has_vote_against(&choice.addresses);
         let support = if choice.grace_period.is_over(now) && status.successor.is_none() {
             self.continue_without_majority(now)
         } else {
@@ -135,7 +136,7 @@ impl Follower {
         };
         self.status.is_cut_off = support == PrimarySupport::CutOff;
         self.board.status.lock().clone_from(&self.status);
-        warnings::update(&self.board, reports, &self.choice.addresses, support);
+        warnings::publish_and_log(&self.board, reports, &self.choice.addresses, support);
         confirmed_at.is_some()
     }
 
@@ -143,7 +144,7 @@ impl Follower {
         if !self.checks_replicas || planted("replicas-not-checked") {
             // Let responses count without confirmation, but only for a moment. That way they stop
             // counting if the client is paused, since the Sentinels may switch during the pause.
-            self.status.confirmed_until = Some(now.after(MAX_TICK_GAP));
+            self.status.confirmed_until = Some(now.after(CLIENT_PAUSE_THRESHOLD));
             return PrimarySupport::Unchecked;
         }
         if self
@@ -161,7 +162,7 @@ impl Follower {
 
     fn record_replica_answer(&mut self, answer: &Result<Value, CallError>, now: Moment) {
         self.replica_query = None;
-        self.checks_replicas = !is_never_allowed(answer);
+        self.checks_replicas = !is_unknown_or_forbidden_command(answer);
         let is_good = answer.as_ref().is_ok_and(introspect::has_live_replica);
         match self.replicas.record_answer(is_good, now) {
             Some(until) => self.status.confirm_until(until),
@@ -179,7 +180,7 @@ mod tests {
     use crate::node::redis::grace_period::GracePeriod;
 
     /// Follows the server `a`, on a connection that has come up at `since`.
-    fn connect(board: Arc<Board>, votes: &str, since: Moment) -> Follower {
+    fn connect(board: Arc<SentinelBoard>, votes: &str, since: Moment) -> VoteTracker {
         let choice = ChosenPrimary {
             addresses: vec![address('a')],
             age: None,
@@ -187,14 +188,14 @@ mod tests {
             grace_period: GracePeriod::new(since),
         };
         let send: CommandSender = Arc::new(|_| Box::pin(std::future::pending()));
-        Follower::new(board, choice, send, &reports(votes, since), since)
+        VoteTracker::new(board, choice, send, &reports(votes, since), since)
     }
 
     /// Keeps the client running from `from` to `to`, while the `reports` stay the same.
-    fn run(follower: &mut Follower, reports: &[Report], from: Moment, to: Moment) {
-        let ticks = (0_u32..).map(|tick| from.after(tick * TICK_INTERVAL));
+    fn run(follower: &mut VoteTracker, reports: &[Report], from: Moment, to: Moment) {
+        let ticks = (0_u32..).map(|tick| from.after(tick * TIME_CHECK_INTERVAL));
         for now in ticks.take_while(|now| *now < to).chain([to]) {
-            follower.update(reports, now);
+            follower.update_and_check_majority(reports, now);
         }
     }
 
@@ -225,7 +226,7 @@ mod tests {
         let at = timeline();
         let mut follower = connect(board(3), "???", at(100));
         for (asked_at, until) in [(99, None), (100, Some(at(1_100)))] {
-            follower.update(&reports("aaa", at(asked_at)), at(300));
+            follower.update_and_check_majority(&reports("aaa", at(asked_at)), at(300));
             assert_eq!(follower.status.confirmed_until, until);
         }
     }
@@ -258,7 +259,7 @@ mod tests {
         let mut follower = connect(Arc::clone(&board), "aaa", at(0));
         run(&mut follower, &stale, at(0), at(1_500));
         follower.record_replica_answer(&info(""), at(1_500));
-        follower.update(&stale, at(1_500));
+        follower.update_and_check_majority(&stale, at(1_500));
         assert!(follower.status.is_cut_off);
         assert!(connecting.has_changed().unwrap());
         assert!(
@@ -277,7 +278,7 @@ mod tests {
         assert_eq!(follower.status.confirmed_until, None);
         assert!(follower.status.is_cut_off);
 
-        follower.update(&reports("aa-", at(2_600)), at(2_700));
+        follower.update_and_check_majority(&reports("aa-", at(2_600)), at(2_700));
         assert!(!follower.status.is_cut_off && !follower.replicas.must_stop_locks(at(2_700)));
     }
 }

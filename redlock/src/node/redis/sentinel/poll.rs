@@ -9,10 +9,10 @@ use redis::{ConnectionInfo, FromRedisValue as _, Value};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::board::{Board, POLL_INTERVAL, PrimaryDetails, Vote};
+use super::board::{PrimaryDetails, SENTINEL_POLL_INTERVAL, SentinelBoard, Vote};
 use crate::clock::Clock;
 use crate::error::{Cause, FailureKind, NodeError};
-use crate::node::connection::Progress;
+use crate::node::connection::ConnectProgress;
 use crate::node::redis::hosts::Address;
 use crate::node::redis::introspect;
 use crate::node::redis::session::RedisSession;
@@ -24,15 +24,15 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// longer.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a query may go without a response before it may be repeated over a spare connection.
-const SPARE_DELAY: Duration = Duration::from_millis(250);
+const SPARE_CONNECTION_DELAY: Duration = Duration::from_millis(250);
 
-const LOGIN_ADVICE: &str = "put the Sentinels' login at the end of the URL: \
+const SENTINEL_LOGIN_ADVICE: &str = "put the Sentinels' login at the end of the URL: \
     ?sentinel_username=…&sentinel_password=…";
 const NOT_A_SENTINEL_ADVICE: &str =
     "the server is not a Sentinel; for a plain server write redis://";
 
 /// Keeps the report of Sentinel number `number` up to date.
-pub(super) async fn poll_forever(board: Arc<Board>, number: usize) {
+pub(super) async fn poll_forever(board: Arc<SentinelBoard>, number: usize) {
     let mut details_wanted = board.details_wanted.subscribe();
     let mut connecting = board.connecting.subscribe();
     let mut sentinel = SentinelClient {
@@ -44,7 +44,7 @@ pub(super) async fn poll_forever(board: Arc<Board>, number: usize) {
     };
     let mut query = Query::Details;
     loop {
-        let next_at = Instant::now() + POLL_INTERVAL;
+        let next_at = Instant::now() + SENTINEL_POLL_INTERVAL;
         let mut spare = SentinelClient {
             session: None,
             last: None,
@@ -53,12 +53,12 @@ pub(super) async fn poll_forever(board: Arc<Board>, number: usize) {
         let report = tokio::select! {
             biased;
             report = sentinel.fetch_vote(query) => report,
-            report = spare.fetch_vote_as_spare(&mut connecting) => {
+            report = spare.fetch_vote_over_spare_connection(&mut connecting) => {
                 sentinel = spare;
                 report
             }
         };
-        let report = report.map_err(with_advice);
+        let report = report.map_err(with_url_advice);
         board.reports.send_modify(|all| all[number] = Some(report));
         query = match timeout_at(next_at, details_wanted.changed()).await {
             Ok(_) => Query::Details,
@@ -75,7 +75,7 @@ enum Query {
 }
 
 struct SentinelClient<'a> {
-    board: &'a Board,
+    board: &'a SentinelBoard,
     info: &'a ConnectionInfo,
     session: Option<RedisSession>,
     /// The vote from the previous query. `None` if that query failed.
@@ -109,12 +109,12 @@ impl SentinelClient<'_> {
     /// This is only worthwhile while locks are stopped, that is, while the client is connecting to
     /// the primary or finds it cut off. Each further attempt replaces the previous one, which may
     /// have started during an outage that has since ended.
-    async fn fetch_vote_as_spare(
+    async fn fetch_vote_over_spare_connection(
         &mut self,
         connecting: &mut watch::Receiver<()>,
     ) -> Result<Vote, NodeError> {
         let mut is_due = async || {
-            sleep(SPARE_DELAY).await;
+            sleep(SPARE_CONNECTION_DELAY).await;
             // Ignore the result. This cannot fail, because the board outlives this task.
             let _ = connecting.changed().await;
         };
@@ -136,7 +136,7 @@ impl SentinelClient<'_> {
                 result => return result,
             }
         }
-        let (dialer, progress) = (&self.board.dialer, Progress::new());
+        let (dialer, progress) = (&self.board.dialer, ConnectProgress::new());
         let limit = CONNECT_TIMEOUT.max(dialer.node_timeout());
         let opening = timeout(limit, RedisSession::open(dialer, self.info, &progress));
         let is_slow = |_| NodeError::new(Cause::Timeout, progress.describe_slowest());
@@ -194,7 +194,9 @@ async fn send_query(
             return Err(error);
         }
         let asking = session.query(redis::cmd("INFO"));
-        let known = asking.await.map(|info| introspect::services(&info));
+        let known = asking
+            .await
+            .map(|info| introspect::sentinel_service_names(&info));
         return Err(error
             .with_advice(&unknown_service_advice(&known.unwrap_or_default()))
             .into_lasting());
@@ -239,11 +241,11 @@ fn parse_details(address: &Address, response: Value) -> Option<PrimaryDetails> {
 }
 
 /// Adds advice to a Sentinel's error about which part of the URL to change.
-fn with_advice(error: NodeError) -> NodeError {
+fn with_url_advice(error: NodeError) -> NodeError {
     match error.kind() {
         FailureKind::UnknownCommand => error.with_advice(NOT_A_SENTINEL_ADVICE),
         FailureKind::ForbiddenCommand => error,
-        _ if *error.cause() == Cause::Auth => error.with_advice(LOGIN_ADVICE),
+        _ if *error.cause() == Cause::Auth => error.with_advice(SENTINEL_LOGIN_ADVICE),
         _ => error,
     }
 }
@@ -278,7 +280,7 @@ mod tests {
                 .args_iter()
                 .any(|it| it == redis::Arg::Simple(&b"MASTER"[..]));
             match (wants_details, named, described) {
-                (true, _, "") => Err(CallError::Rejected(errors::operation_error(
+                (true, _, "") => Err(CallError::Rejected(errors::classify_operation_error(
                     "ERR No such master with that name",
                 ))),
                 (true, ..) => Ok(list(&format!(

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use super::board::POLL_INTERVAL;
+use super::board::SENTINEL_POLL_INTERVAL;
 use crate::clock::Moment;
 use crate::node::primary::{CONFIRMATION_TTL, PrimaryStatus};
 
 /// The rule applies to URLs with at least this many Sentinels. With fewer, one dead machine could
 /// take both the majority and the only replica with it.
-pub(super) const MIN_SENTINELS: usize = 3;
+pub(super) const MIN_SENTINELS_FOR_REPLICA_CHECK: usize = 3;
 
 /// How long a single report from a replica can keep the answers good.
 const REPLICA_REPORT_TTL: Duration = Duration::from_secs(3);
@@ -38,7 +38,8 @@ impl ReplicaCheck {
     /// Starts the check for a new connection. If locks were stopped in the node's `earlier` status,
     /// they stay stopped.
     pub(super) fn new(earlier: &PrimaryStatus, now: Moment) -> Self {
-        let has_stopped = earlier.is_cut_off || has_lapsed(earlier.confirmed_until, now);
+        let has_stopped =
+            earlier.is_cut_off || is_confirmation_long_expired(earlier.confirmed_until, now);
         Self {
             asked_at: None,
             next_at: None,
@@ -62,7 +63,7 @@ impl ReplicaCheck {
         }
         // The server may have been paused together with this client.
         let was_paused = match self.state {
-            ReplicaState::Trusted => has_lapsed(confirmed_until, now),
+            ReplicaState::Trusted => is_confirmation_long_expired(confirmed_until, now),
             ReplicaState::Missing | ReplicaState::Returning { .. } => self
                 .next_at
                 .is_some_and(|due| now.since(due) > CONFIRMATION_TTL),
@@ -71,14 +72,14 @@ impl ReplicaCheck {
             self.state = ReplicaState::Missing;
         }
         self.asked_at = Some(now);
-        self.next_at = Some(now.after(POLL_INTERVAL));
+        self.next_at = Some(now.after(SENTINEL_POLL_INTERVAL));
         true
     }
 
     /// Records the answer to the query in flight. Returns the time until which responses may count,
     /// or `None` if the answer does not let them count.
     pub(super) fn record_answer(&mut self, is_good: bool, now: Moment) -> Option<Moment> {
-        let is_good = is_good && !self.is_overdue(now);
+        let is_good = is_good && !self.is_query_overdue(now);
         let asked_at = self.asked_at.take()?;
         self.state = match self.state {
             _ if !is_good => ReplicaState::Missing,
@@ -92,23 +93,23 @@ impl ReplicaCheck {
     }
 
     /// Notes that a majority confirms the server, so earlier answers no longer matter.
-    pub(super) fn reset(&mut self) {
+    pub(super) fn reset_to_trusted(&mut self) {
         self.state = ReplicaState::Trusted;
     }
 
     /// Whether locks must stop.
     pub(super) fn must_stop_locks(&self, now: Moment) -> bool {
-        self.state != ReplicaState::Trusted || self.is_overdue(now)
+        self.state != ReplicaState::Trusted || self.is_query_overdue(now)
     }
 
-    fn is_overdue(&self, now: Moment) -> bool {
+    fn is_query_overdue(&self, now: Moment) -> bool {
         self.asked_at
             .is_some_and(|at| now > at.after(CONFIRMATION_TTL))
     }
 }
 
 /// Whether the last confirmation expired so long ago that the Sentinels may have switched.
-fn has_lapsed(confirmed_until: Option<Moment>, now: Moment) -> bool {
+fn is_confirmation_long_expired(confirmed_until: Option<Moment>, now: Moment) -> bool {
     confirmed_until.is_some_and(|until| now.since(until) >= REPLICA_REPORT_TTL)
 }
 
@@ -132,7 +133,7 @@ mod tests {
         assert!(!replicas.must_stop_locks(at(1_500)));
         assert!(replicas.must_stop_locks(at(1_501)));
         assert_eq!(replicas.record_answer(true, at(1_501)), None);
-        replicas.reset();
+        replicas.reset_to_trusted();
         assert!(!replicas.must_stop_locks(at(1_501)));
     }
 

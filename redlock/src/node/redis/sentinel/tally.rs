@@ -40,20 +40,23 @@ impl<'a> Tally<'a> {
 
     /// Returns the latest moment such that a majority has named `server` in reply to queries sent
     /// at or after that moment. Returns `None` if no majority names it.
-    pub(super) fn confirmed_at(&self, server: &[Address]) -> Option<Moment> {
+    pub(super) fn majority_confirmed_at(&self, server: &[Address]) -> Option<Moment> {
         let times = sort_descending(self.votes_for(server).map(|vote| vote.asked_at));
         times.get(self.majority - 1).copied()
     }
 
     /// Returns the address that a majority names, if there is one.
-    pub(super) fn winner(&self) -> Option<&'a Address> {
+    pub(super) fn majority_address(&self) -> Option<&'a Address> {
         let mut addresses = self.votes.iter().map(|vote| &vote.address);
-        addresses.find(|address| self.confirmed_at(std::slice::from_ref(address)).is_some())
+        addresses.find(|address| {
+            self.majority_confirmed_at(std::slice::from_ref(address))
+                .is_some()
+        })
     }
 
     /// If a majority names addresses outside `server`, returns one of them. They need not be equal,
     /// because they may all lead to the same server.
-    pub(super) fn majority_against(&self, server: &[Address]) -> Option<&'a Address> {
+    pub(super) fn rival_address_if_outvoted(&self, server: &[Address]) -> Option<&'a Address> {
         let addresses = self.votes.iter().map(|vote| &vote.address);
         addresses
             .filter(|address| !server.contains(address))
@@ -61,7 +64,7 @@ impl<'a> Tally<'a> {
     }
 
     /// Whether a Sentinel names another server than `server`.
-    pub(super) fn disputes(&self, server: &[Address]) -> bool {
+    pub(super) fn has_vote_against(&self, server: &[Address]) -> bool {
         self.votes_for(server).count() < self.votes.len()
     }
 
@@ -71,7 +74,7 @@ impl<'a> Tally<'a> {
     /// A single Sentinel cannot raise the result, which matters if it has missed both a failover
     /// and the failover back. If all three vote, a single restarted Sentinel cannot lower the
     /// result either.
-    pub(super) fn age(&self, server: &[Address], now: Moment) -> Option<Duration> {
+    pub(super) fn age_as_primary(&self, server: &[Address], now: Moment) -> Option<Duration> {
         let details = self.votes_for(server).filter_map(|vote| vote.details);
         let ages = sort_descending(
             details.map(|details| details.age.saturating_add(now.since(details.received_at))),
@@ -127,10 +130,10 @@ mod tests {
         let now = Clock::System.now();
         let reports = [vote(1, 0, 9, now), vote(2, 0, 8, now), vote(1, 0, 3, now)];
         let tally = Tally::new(&reports, |_| true);
-        let confirmed_at = tally.confirmed_at(&server(1));
+        let confirmed_at = tally.majority_confirmed_at(&server(1));
         assert_eq!(confirmed_at, Some(now.after(Duration::from_secs(3))));
-        assert_eq!(tally.confirmed_at(&server(2)), None);
-        assert_eq!(tally.winner(), server(1).first());
+        assert_eq!(tally.majority_confirmed_at(&server(2)), None);
+        assert_eq!(tally.majority_address(), server(1).first());
     }
 
     #[test]
@@ -138,7 +141,7 @@ mod tests {
         let now = Clock::System.now();
         let age = |ages: [Option<u64>; 3]| {
             let reports = ages.map(|age| vote(1, age?, 0, now));
-            let age = Tally::new(&reports, |_| true).age(&server(1), now);
+            let age = Tally::new(&reports, |_| true).age_as_primary(&server(1), now);
             age.map(|age| age.as_secs())
         };
         assert_eq!(age([Some(0), Some(900), Some(800)]), Some(800), "a restart");

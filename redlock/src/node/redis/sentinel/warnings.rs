@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use super::board::{Board, Report};
-use super::replicas::MIN_SENTINELS;
+use super::board::{Report, SentinelBoard};
+use super::replicas::MIN_SENTINELS_FOR_REPLICA_CHECK;
 use crate::background;
-use crate::node::primary::{MIN_DOWN_AFTER, cut_off_message};
+use crate::node::primary::{MIN_SAFE_DOWN_AFTER, cut_off_message};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::url;
 use crate::node::{Warning, WarningKind};
 
-const NO_DETAILS_WARNING: &str = "the Sentinels' user may not run SENTINEL MASTER \
+const SENTINEL_MASTER_FORBIDDEN_WARNING: &str = "the Sentinels' user may not run SENTINEL MASTER \
     (+sentinel|master), so a new process cannot detect a recent failover, and a lock can end up \
     with two holders";
 const TWO_SENTINELS_WARNING: &str =
@@ -34,16 +34,17 @@ pub(super) enum PrimarySupport {
 
 /// Returns the shortest `down-after-milliseconds` of a Sentinel, if it is too short to keep locks
 /// exclusive while a machine is cut off.
-pub(super) fn short_down_after(reports: &[Report]) -> Option<Duration> {
+pub(super) fn unsafely_short_down_after(reports: &[Report]) -> Option<Duration> {
     let votes = reports.iter().flatten().flatten();
     let shortest = votes.filter_map(|vote| vote.details?.down_after).min()?;
-    (shortest < MIN_DOWN_AFTER && reports.len() >= MIN_SENTINELS).then_some(shortest)
+    (shortest < MIN_SAFE_DOWN_AFTER && reports.len() >= MIN_SENTINELS_FOR_REPLICA_CHECK)
+        .then_some(shortest)
 }
 
 /// Puts the current warnings on the board, and logs the new ones. `addresses` belong to the server
 /// that the client is using.
-pub(super) fn update(
-    board: &Board,
+pub(super) fn publish_and_log(
+    board: &SentinelBoard,
     reports: &[Report],
     addresses: &[Address],
     support: PrimarySupport,
@@ -66,7 +67,7 @@ pub(super) fn update(
     *stored = Some(current.into());
     drop(stored);
     let node = board.url.name.clone();
-    background::log(move || {
+    background::log_without_blocking(move || {
         for warning in new {
             tracing::warn!(%node, "{}", warning.text);
         }
@@ -77,7 +78,7 @@ pub(super) fn update(
 }
 
 fn current_warnings(
-    board: &Board,
+    board: &SentinelBoard,
     reports: &[Report],
     addresses: &[Address],
     support: PrimarySupport,
@@ -101,7 +102,10 @@ fn current_warnings(
     }
     let details = || reports.iter().flatten().flatten().map(|vote| vote.details);
     if details().any(|details| details.is_none()) {
-        warnings.push(Warning::new(WarningKind::SecondHolder, NO_DETAILS_WARNING));
+        warnings.push(Warning::new(
+            WarningKind::SecondHolder,
+            SENTINEL_MASTER_FORBIDDEN_WARNING,
+        ));
     }
     let listed = reports.len();
     let known = details().flatten().map(|details| details.sentinels).max();

@@ -5,8 +5,8 @@
 
 use redis::ConnectionInfo;
 
-use super::text::{has_tls, host_and_port};
-use super::{ENCODING_ADVICE, ONLY_INSECURE_MESSAGE, parse_connection_info};
+use super::text::{has_tls, split_host_and_port};
+use super::{PERCENT_ENCODING_ADVICE, UNKNOWN_FRAGMENT_MESSAGE, parse_connection_info};
 
 /// The parts of a URL with several hosts, still percent-encoded.
 pub(in crate::node::redis) struct UrlParts<'a> {
@@ -34,7 +34,7 @@ impl<'a> UrlParts<'a> {
         let (login, rest) = rest.split_at(rest.find('@').map_or(0, |at| at + 1));
         if rest.contains('@') || login.contains(['/', '?', '#']) {
             return Err(format!(
-                "an `@` may only appear directly before the first host; {ENCODING_ADVICE}"
+                "an `@` may only appear directly before the first host; {PERCENT_ENCODING_ADVICE}"
             ));
         }
         let (rest, fragment) = rest.split_at(rest.find('#').unwrap_or(rest.len()));
@@ -43,14 +43,14 @@ impl<'a> UrlParts<'a> {
             "#insecure" if has_tls(url) => {}
             _ => {
                 return Err(format!(
-                    "{ONLY_INSECURE_MESSAGE}, with TLS; {ENCODING_ADVICE}"
+                    "{UNKNOWN_FRAGMENT_MESSAGE}, with TLS; {PERCENT_ENCODING_ADVICE}"
                 ));
             }
         }
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
         let address = |(number, host): (usize, &str)| {
-            with_port(host.trim(), default_port).ok_or_else(|| {
+            with_port_or_default(host.trim(), default_port).ok_or_else(|| {
                 format!(
                     "host number {number} is not `host` or `host:port`, with a port up to 65535"
                 )
@@ -69,7 +69,7 @@ impl<'a> UrlParts<'a> {
     }
 
     /// Returns the scheme and the hosts.
-    pub(in crate::node::redis) fn name(&self) -> String {
+    pub(in crate::node::redis) fn scheme_and_hosts(&self) -> String {
         let hosts = self.addresses.join(",");
         format!("{}+{}://{hosts}", self.scheme, self.kind).to_ascii_lowercase()
     }
@@ -88,8 +88,8 @@ impl<'a> UrlParts<'a> {
     }
 }
 
-fn with_port(address: &str, default_port: u16) -> Option<String> {
-    let (host, port) = host_and_port(address)?;
+fn with_port_or_default(address: &str, default_port: u16) -> Option<String> {
+    let (host, port) = split_host_and_port(address)?;
     let port: u16 = port.map_or(Some(default_port), |port| port.parse().ok())?;
     Some(format!("{host}:{port}"))
 }

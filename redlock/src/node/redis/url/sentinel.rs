@@ -52,7 +52,7 @@ impl SentinelUrl {
             }
         }
         Ok(Self {
-            name: format!("{}/{service}", parts.name()),
+            name: format!("{}/{service}", parts.scheme_and_hosts()),
             sentinels,
             service: percent_decode(service),
             primary,

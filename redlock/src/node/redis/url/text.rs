@@ -3,7 +3,7 @@
 
 use std::net::Ipv6Addr;
 
-use crate::protocol::resource::shorten;
+use crate::protocol::resource::truncate_for_message;
 
 /// Splits a comma-separated list of URLs. A comma only separates if a new URL starts after it, so
 /// commas in a password or between a cluster's hosts are kept.
@@ -50,7 +50,7 @@ pub(super) fn scheme(url: &str) -> Option<&str> {
 }
 
 /// Splits `host[:port]`. `None` if `address` has another form. The port may still be too large.
-pub(super) fn host_and_port(address: &str) -> Option<(&str, Option<&str>)> {
+pub(super) fn split_host_and_port(address: &str) -> Option<(&str, Option<&str>)> {
     let (host, port) = match address.rsplit_once(':') {
         Some((host, port)) if !address.ends_with(']') => (host, Some(port)),
         _ => (address, None),
@@ -70,8 +70,8 @@ pub(super) fn host_and_port(address: &str) -> Option<(&str, Option<&str>)> {
 /// Whether `text` is definitely a `host[:port]` or a comma-separated list of them. A host without a
 /// port may not follow one with a port, because text like `me:12,ab` could be a user and a
 /// password.
-pub(super) fn are_addresses(text: &str) -> bool {
-    let has_port = |address: &str| Some(host_and_port(address.trim())?.1.is_some());
+pub(super) fn is_unambiguous_address_list(text: &str) -> bool {
+    let has_port = |address: &str| Some(split_host_and_port(address.trim())?.1.is_some());
     let ports: Option<Vec<bool>> = text.split(',').map(has_port).collect();
     ports.is_some_and(|ports| ports.is_sorted())
 }
@@ -100,9 +100,11 @@ pub(super) fn masked(url: &str) -> String {
         };
     let hosts = place.split('/').next().unwrap_or(place);
     match place.split_once(':') {
-        _ if login.is_some() => shorten(&format!("{scheme}***@{place}{parameters}")),
-        Some((host, _)) if !are_addresses(hosts) => shorten(&format!("{scheme}{host}:***")),
-        _ => shorten(&format!("{scheme}{place}{parameters}")),
+        _ if login.is_some() => truncate_for_message(&format!("{scheme}***@{place}{parameters}")),
+        Some((host, _)) if !is_unambiguous_address_list(hosts) => {
+            truncate_for_message(&format!("{scheme}{host}:***"))
+        }
+        _ => truncate_for_message(&format!("{scheme}{place}{parameters}")),
     }
 }
 

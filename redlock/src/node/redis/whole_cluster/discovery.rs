@@ -20,15 +20,15 @@ use super::warnings::Warnings;
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::Warning;
-use crate::node::connection::Progress;
+use crate::node::connection::ConnectProgress;
 use crate::node::redis::dial::Dialer;
-use crate::node::redis::grace_period::{GracePeriod, TICK_INTERVAL};
+use crate::node::redis::grace_period::{GracePeriod, TIME_CHECK_INTERVAL};
 use crate::node::redis::hosts::{HostFailure, combine_failures};
 use crate::node::redis::url::ClusterUrl;
 
 /// How long the other hosts may take to report the slots, once one host has rejected the client
 /// permanently.
-const OTHER_HOSTS_TIMEOUT: Duration = Duration::from_secs(1);
+const OTHER_HOSTS_TIMEOUT_AFTER_REJECTION: Duration = Duration::from_secs(1);
 
 const FOREIGN_HOST_MESSAGE: &str =
     "a host of the URL belongs to another cluster, and the known servers do not respond";
@@ -64,9 +64,9 @@ impl Cluster {
     }
 
     /// Makes later connections look for the cluster with this `identity`.
-    pub(super) fn stay_with(&self, identity: Arc<ClusterIdentity>, dialer: &Arc<Dialer>) {
+    pub(super) fn pin_to_identity(&self, identity: Arc<ClusterIdentity>, dialer: &Arc<Dialer>) {
         *self.identity.lock() = Arc::clone(&identity);
-        self.check_hosts_against(identity, dialer);
+        self.start_host_check(identity, dialer);
     }
 
     /// Asks for the slots over new connections. Stays with the known cluster, unless none of its
@@ -74,16 +74,16 @@ impl Cluster {
     pub(super) async fn discover(
         &self,
         dialer: &Arc<Dialer>,
-        progress: &Progress,
+        progress: &ConnectProgress,
     ) -> Result<(Hosts, EntryPoint), NodeError> {
         let hosts_of = |identity| Hosts::new(&self.url.seeds, Arc::clone(dialer), identity);
         let hosts = hosts_of(Arc::clone(&self.identity.lock()));
-        self.check_hosts_against(hosts.identity(), dialer);
+        self.start_host_check(hosts.identity(), dialer);
         match ask_seeds(hosts.seeds()).await {
-            Err(error) if identity::is_foreign(&error) => {}
+            Err(error) if identity::is_foreign_cluster_error(&error) => {}
             result => return Ok((hosts, result?)),
         }
-        progress.set_explanation(FOREIGN_HOST_MESSAGE.to_owned());
+        progress.set_timeout_message(FOREIGN_HOST_MESSAGE.to_owned());
         if let Some(entry) = find_known_server(&hosts).await {
             return Ok((hosts, entry));
         }
@@ -91,14 +91,14 @@ impl Cluster {
         // mix the two clusters.
         let hosts = hosts_of(Arc::default());
         let entry = ask_seeds(hosts.seeds()).await?;
-        self.check_hosts_against(hosts.identity(), dialer);
-        self.warnings.record_move();
+        self.start_host_check(hosts.identity(), dialer);
+        self.warnings.record_cluster_switch();
         Ok((hosts, entry))
     }
 
     /// Starts a background check that warns if a host in the URL does not belong to the cluster
     /// with this `identity`.
-    fn check_hosts_against(&self, identity: Arc<ClusterIdentity>, dialer: &Arc<Dialer>) {
+    fn start_host_check(&self, identity: Arc<ClusterIdentity>, dialer: &Arc<Dialer>) {
         let mut check = self.host_check.lock();
         if !check.as_ref().is_some_and(|check| check.is_for(&identity)) {
             *check = Some(HostCheck::start(self, identity, Arc::clone(dialer)));
@@ -111,8 +111,8 @@ async fn find_known_server(hosts: &Hosts) -> Option<EntryPoint> {
     let identity = hosts.identity();
     tokio::select! {
         biased;
-        entry = ask_until_one_passes(hosts.with_seeds(&identity.members())) => entry,
-        () = wait_until_gone(&identity, hosts.seeds()) => None,
+        entry = first_entry_point_of_known_cluster(hosts.hosts_at_then_seeds(&identity.members())) => entry,
+        () = wait_until_known_servers_gone(&identity, hosts.seeds()) => None,
     }
 }
 
@@ -125,23 +125,23 @@ async fn ask_seeds(seeds: &[Arc<Host>]) -> Result<EntryPoint, NodeError> {
     let mut limit = Duration::MAX;
     while let Ok(Some((number, result))) = timeout(limit, asking.next()).await {
         let error = match result {
-            Err(error) if !identity::is_foreign(&error) => error,
+            Err(error) if !identity::is_foreign_cluster_error(&error) => error,
             result => return result,
         };
         if error.is_lasting() {
-            limit = OTHER_HOSTS_TIMEOUT;
+            limit = OTHER_HOSTS_TIMEOUT_AFTER_REJECTION;
         }
         failures[number] = HostFailure::new("host", seeds[number].info(), error);
     }
     Err(combine_failures(&failures))
 }
 
-async fn ask_until_one_passes(hosts: Vec<Arc<Host>>) -> Option<EntryPoint> {
+async fn first_entry_point_of_known_cluster(hosts: Vec<Arc<Host>>) -> Option<EntryPoint> {
     let keep_asking = async |host: Arc<Host>| {
         loop {
             match fetch_entry_point(&host).await {
                 Ok(entry) => return entry,
-                Err(_) => sleep(TICK_INTERVAL).await,
+                Err(_) => sleep(TIME_CHECK_INTERVAL).await,
             }
         }
     };
@@ -150,15 +150,15 @@ async fn ask_until_one_passes(hosts: Vec<Arc<Host>>) -> Option<EntryPoint> {
 }
 
 /// Waits until no server of `identity` has given a passing answer for a second, on any connection.
-async fn wait_until_gone(identity: &ClusterIdentity, seeds: &[Arc<Host>]) {
+async fn wait_until_known_servers_gone(identity: &ClusterIdentity, seeds: &[Arc<Host>]) {
     // A host of the URL that is merely silent may still belong to the known cluster, which other
     // clients may be using.
     join_all(seeds.iter().map(|seed| seed.connection())).await;
     let mut grace_period = GracePeriod::new(Clock::System.now());
     while !grace_period.is_over(Clock::System.now()) {
-        sleep(TICK_INTERVAL).await;
-        if let Some(seen_at) = identity.seen_at() {
-            grace_period.not_before(seen_at);
+        sleep(TIME_CHECK_INTERVAL).await;
+        if let Some(seen_at) = identity.last_verified_at() {
+            grace_period.postpone_start_to(seen_at);
         }
     }
 }

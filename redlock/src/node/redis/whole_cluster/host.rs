@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout};
 use super::identity::ClusterIdentity;
 use super::slots::SlotMap;
 use crate::error::{Cause, NodeError};
-use crate::node::connection::Progress;
+use crate::node::connection::ConnectProgress;
 use crate::node::redis::dial::{Dialer, OpenConnection};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::{cluster, errors, session};
@@ -23,7 +23,7 @@ use crate::node::redis::{cluster, errors, session};
 const MIN_RECONNECT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The error for a server that the cluster announces with port 0.
-const NO_ADDRESS_MESSAGE: &str = "the cluster has dropped this server's address, because another \
+const DROPPED_ADDRESS_MESSAGE: &str = "the cluster has dropped this server's address, because another \
     server responds there";
 
 /// The result of an attempt to connect. `None` while the attempt is in progress.
@@ -89,7 +89,7 @@ impl Host {
     /// Like [`connection`](Self::connection), but returns `None` if the attempt has not finished
     /// within `limit` of its start.
     pub(super) async fn connection_within(&self, limit: Duration) -> AttemptResult {
-        let (started_at, mut state) = self.current_attempt();
+        let (started_at, mut state) = self.current_or_new_connect_attempt();
         if let ended @ Some(_) = &*state.borrow() {
             return ended.clone();
         }
@@ -98,7 +98,7 @@ impl Host {
         ended.ok()?.ok()?.clone()
     }
 
-    fn current_attempt(&self) -> (Instant, watch::Receiver<AttemptResult>) {
+    fn current_or_new_connect_attempt(&self) -> (Instant, watch::Receiver<AttemptResult>) {
         let mut attempt = self.attempt.lock();
         attempt.take_if(|attempt| {
             matches!(*attempt.state.borrow(), Some(Err(_)))
@@ -107,7 +107,7 @@ impl Host {
         let attempt = attempt.get_or_insert_with(|| {
             let (sender, state) = watch::channel(None);
             let mut task = JoinSet::new();
-            task.spawn(self.connector.clone().run(sender));
+            task.spawn(self.connector.clone().connect_and_track_state(sender));
             ConnectAttempt {
                 started_at: Instant::now(),
                 state,
@@ -124,7 +124,7 @@ impl Host {
             .connector
             .query_slots(&mut self.connection().await?)
             .await?;
-        let slots = self.connector.verify_slots(&response);
+        let slots = self.connector.parse_slots_of_own_cluster(&response);
         if slots.is_err() {
             *self.attempt.lock() = None;
         }
@@ -144,7 +144,7 @@ impl Connector {
     }
 
     /// Connects, and keeps `state` up to date until the connection ends.
-    async fn run(self, state: watch::Sender<AttemptResult>) {
+    async fn connect_and_track_state(self, state: watch::Sender<AttemptResult>) {
         let error = match self.open().await {
             Ok(OpenConnection {
                 connection,
@@ -167,20 +167,20 @@ impl Connector {
     /// Connects with RESP2, because a cluster sends no notices.
     async fn open(&self) -> Result<OpenConnection, NodeError> {
         if self.address().port == 0 {
-            return Err(NodeError::unsent(Cause::NotReady, NO_ADDRESS_MESSAGE));
+            return Err(NodeError::unsent(Cause::NotReady, DROPPED_ADDRESS_MESSAGE));
         }
         let settings = self.info.redis_settings().clone().set_skip_set_lib_name();
         let info = self.info.clone().set_redis_settings(settings);
-        let progress = Progress::new();
+        let progress = ConnectProgress::new();
         let connected = self
             .dialer
-            .connect(info, session::connection_config(), &progress)
+            .connect(info, session::config_without_timeouts(), &progress)
             .await;
         let mut link =
             connected.map_err(|error| errors::cluster_connect_error(&error, &self.info))?;
         // NOTE: no call may use the connection before this check. The address may now belong to
         // another cluster, or the host may be frozen although it accepts connections.
-        self.verify_slots(&self.query_slots(&mut link.connection).await?)?;
+        self.parse_slots_of_own_cluster(&self.query_slots(&mut link.connection).await?)?;
         Ok(link)
     }
 
@@ -195,9 +195,9 @@ impl Connector {
     }
 
     /// Returns the slots in `response`, if they belong to the client's cluster.
-    fn verify_slots(&self, response: &Value) -> Result<SlotMap, NodeError> {
+    fn parse_slots_of_own_cluster(&self, response: &Value) -> Result<SlotMap, NodeError> {
         let slots = SlotMap::parse(response, &self.address())?;
-        self.identity.check(&slots)?;
+        self.identity.verify_and_record_servers(&slots)?;
         Ok(slots)
     }
 }

@@ -60,7 +60,7 @@ impl Hosts {
     }
 
     /// Returns the hosts at `addresses`, followed by the URL's hosts.
-    pub(super) fn with_seeds(&self, addresses: &[Address]) -> Vec<Arc<Host>> {
+    pub(super) fn hosts_at_then_seeds(&self, addresses: &[Address]) -> Vec<Arc<Host>> {
         let hosts = addresses.iter().map(|address| self.get_or_add(address));
         hosts.chain(self.seeds.iter().cloned()).collect()
     }

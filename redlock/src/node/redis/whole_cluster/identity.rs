@@ -38,7 +38,7 @@ impl ClusterIdentity {
     }
 
     /// Returns a copy whose checks have no effect on the client.
-    pub(super) fn snapshot(&self) -> Self {
+    pub(super) fn detached_copy(&self) -> Self {
         Self {
             known: Mutex::new(self.known.lock().clone()),
             foreign_responses: Notify::new(),
@@ -46,7 +46,7 @@ impl ClusterIdentity {
     }
 
     /// Fails if `slots` belong to another cluster. Otherwise remembers their servers.
-    pub(super) fn check(&self, slots: &SlotMap) -> Result<(), NodeError> {
+    pub(super) fn verify_and_record_servers(&self, slots: &SlotMap) -> Result<(), NodeError> {
         let mut known = self.known.lock();
         let ids = slots.ids();
         if !ids.primaries.is_empty() {
@@ -70,13 +70,13 @@ impl ClusterIdentity {
     }
 
     /// Returns when an answer last passed the check.
-    pub(super) fn seen_at(&self) -> Option<Moment> {
+    pub(super) fn last_verified_at(&self) -> Option<Moment> {
         self.known.lock().seen_at
     }
 }
 
 /// Whether `error` comes from a server of another cluster.
-pub(super) fn is_foreign(error: &NodeError) -> bool {
+pub(super) fn is_foreign_cluster_error(error: &NodeError) -> bool {
     error.kind() == FailureKind::ForeignCluster
 }
 
@@ -117,7 +117,11 @@ mod tests {
             ("a", false, "a server that has left"),
             ("c", true, "another failover"),
         ] {
-            assert_eq!(identity.check(&shard(ids)).is_ok(), passes, "{case}");
+            assert_eq!(
+                identity.verify_and_record_servers(&shard(ids)).is_ok(),
+                passes,
+                "{case}"
+            );
         }
     }
 }

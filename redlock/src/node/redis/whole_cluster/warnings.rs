@@ -9,7 +9,7 @@ use crate::background;
 use crate::node::redis::hosts::Address;
 use crate::node::{Warning, WarningKind};
 
-const MOVED_WARNING: &str = "the known servers of the cluster were gone, and the URL leads to \
+const CLUSTER_SWITCHED_WARNING: &str = "the known servers of the cluster were gone, and the URL leads to \
     another cluster, so locks now go to that cluster, which does not know the old cluster's locks";
 
 /// The warnings of one node.
@@ -37,9 +37,13 @@ impl Warnings {
 
     /// Records that the client has moved to the cluster that its URL leads to. This warning is
     /// never cleared.
-    pub(super) fn record_move(&self) {
-        *self.current.lock() = [Warning::new(WarningKind::SecondHolder, MOVED_WARNING)].into();
-        self.log(MOVED_WARNING.to_owned());
+    pub(super) fn record_cluster_switch(&self) {
+        *self.current.lock() = [Warning::new(
+            WarningKind::SecondHolder,
+            CLUSTER_SWITCHED_WARNING,
+        )]
+        .into();
+        self.log(CLUSTER_SWITCHED_WARNING.to_owned());
     }
 
     /// Records which `host` in the URL belongs to another cluster, or that none does. The warning
@@ -61,7 +65,7 @@ impl Warnings {
 
     fn log(&self, text: String) {
         let node = self.node.clone();
-        background::log(move || tracing::warn!(%node, "{text}"));
+        background::log_without_blocking(move || tracing::warn!(%node, "{text}"));
     }
 }
 

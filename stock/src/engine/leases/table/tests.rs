@@ -112,7 +112,8 @@ impl World {
             .await
             .expect("the record has no other lease");
         let is_contended = self.rng.random();
-        self.table.grant(wanted.key, guard, is_contended, self.now);
+        self.table
+            .store_granted(wanted.key, guard, is_contended, self.now);
     }
 
     /// A batch uses the lease of a record, and may find that it is stale or lost.

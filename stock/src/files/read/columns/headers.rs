@@ -1,4 +1,4 @@
-//! The headers that other systems write, in the form that [`simplified`] gives them.
+//! The headers that other systems write, in the form that [`simplify_header`] gives them.
 
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -13,7 +13,7 @@ pub(super) const WAREHOUSE_HEADERS: &[&str] =
 ///
 /// NOTE: a delivery fails if one of these columns lists several locations, so adding a header here
 /// would break scripts. Add it to [`LOCATION_WORDS`] instead, which only causes a warning.
-pub(super) const LOCATION_HEADERS: &[&str] = &[
+pub(super) const OPT_IN_WAREHOUSE_HEADERS: &[&str] = &[
     "warehousename",
     "warehousecode",
     "locationname",
@@ -43,13 +43,13 @@ const DAMAGED_UNIT_WORDS: &str = "damage damaged damages broken defective reject
 
 /// Words that show that a header does not count missing or damaged units, as in WooCommerce's
 /// `Backorders allowed?`.
-const NON_UNIT_WORDS: &str = "allow allowed date id code reason price cost value amount";
+const NON_SHORTFALL_WORDS: &str = "allow allowed date id code reason price cost value amount";
 
 /// Headers for counted units. If a file has one, its stock level column is read as the stock before
 /// the count.
-pub(super) const COUNT_HEADERS: &[&str] = &["counted", "onhandnew"];
+pub(super) const COUNTED_UNITS_HEADERS: &[&str] = &["counted", "onhandnew"];
 
-pub(super) const LEVEL_HEADERS: &[&str] = &[
+pub(super) const STOCK_LEVEL_HEADERS: &[&str] = &[
     "stock",
     "quantity",
     "qty",
@@ -63,9 +63,9 @@ pub(super) const LEVEL_HEADERS: &[&str] = &[
 /// eBay's SKU header and Wix's quantity header, which are only used if none of the usual headers is
 /// present.
 pub(super) const FALLBACK_SKU_HEADERS: &[&str] = &["customlabelsku"];
-pub(super) const FALLBACK_LEVEL_HEADERS: &[&str] = &["inventory"];
+pub(super) const FALLBACK_STOCK_LEVEL_HEADERS: &[&str] = &["inventory"];
 
-pub(super) const EXPECTED_HEADERS: &[&str] = &["expected", "expectedstock"];
+pub(super) const EXPECTED_STOCK_HEADERS: &[&str] = &["expected", "expectedstock"];
 
 /// Headers that identify a file from `stock export`, even if some columns were deleted.
 pub(super) const EXPORT_HEADERS: &[&str] = &["availablestock", "lockedstock", "reservedstock"];
@@ -75,7 +75,7 @@ pub(super) const EXPORT_HEADERS: &[&str] = &["availablestock", "lockedstock", "r
 pub(super) const EXPORT_ONLY_HEADERS: &[&str] = &["availablestock", "lockedstock"];
 
 /// Units of open orders.
-pub(super) const COMMITTED_HEADERS: &[&str] = &[
+pub(super) const OPEN_ORDER_UNITS_HEADERS: &[&str] = &[
     "locked",
     "lockedstock",
     "reserved",
@@ -104,7 +104,7 @@ pub(super) const AVAILABLE_HEADERS: &[&str] = &[
 
 /// Headers of columns that say whether a system tracks an item's stock, each with the value that
 /// means "no".
-pub(super) const TRACKER_HEADERS: &[(&str, &str)] = &[
+pub(super) const STOCK_TRACKING_HEADERS: &[(&str, &str)] = &[
     // Shopify leaves this cell empty for an item that it does not track.
     ("variantinventorytracker", ""),
     // Medusa writes `false`.
@@ -135,7 +135,7 @@ pub(super) const SKU_SUBSTITUTE_HEADERS: &[&str] = &[
 
 /// Words for units that have arrived, with the most reliable first. Each group also has a stem,
 /// which only matches together with one of [`QUANTITY_WORDS`], as in `Ship Qty`.
-const ARRIVAL_WORDS: &[(&[&str], &str)] = &[
+const DELIVERED_UNIT_WORDS: &[(&[&str], &str)] = &[
     (&["accepted"], "accept"),
     (&["received", "recd", "recvd", "rcvd"], "recei"),
     (&["delivered", "supplied"], "deliver"),
@@ -146,12 +146,12 @@ const QUANTITY_WORDS: &[&str] = &["qty", "quantity", "units"];
 
 /// Words that show that a header does not count delivered units, as in `Date received` or `Cartons
 /// shipped`.
-const NON_ARRIVAL_WORDS: &str = "date time id status warehouse cost price value amount weight per \
+const NON_DELIVERED_UNIT_WORDS: &str = "date time id status warehouse cost price value amount weight per \
     to not previously already short damaged shipping box boxes carton cartons case cases pack \
     packs pallet pallets parcel parcels";
 
-/// Like [`NON_ARRIVAL_WORDS`], but only at the end of a header, as in `Received on`.
-const NON_ARRIVAL_LAST_WORDS: &str = "at on by from via";
+/// Like [`NON_DELIVERED_UNIT_WORDS`], but only at the end of a header, as in `Received on`.
+const NON_DELIVERED_UNIT_LAST_WORDS: &str = "at on by from via";
 
 /// Loyverse and Square name their quantity columns with one of these prefixes, followed by the
 /// store's name.
@@ -159,7 +159,7 @@ const PER_STORE_HEADER_PREFIXES: &[&str] = &["instock[", "currentquantity", "new
 
 /// Normalizes a header, so that `On hand (new)`, `On hand（new）`, `on_hand_new` and `OnHandNew*`
 /// compare equal.
-pub(super) fn simplified(header: &str) -> String {
+pub(super) fn simplify_header(header: &str) -> String {
     let matters = |character: &char| {
         !character.is_whitespace()
             && !"_-().:*".contains(*character)
@@ -171,7 +171,7 @@ pub(super) fn simplified(header: &str) -> String {
 
 /// Whether a column may have quantities, which only the user can confirm.
 pub(super) fn may_have_units(header: &str) -> bool {
-    let header = simplified(header);
+    let header = simplify_header(header);
     AVAILABLE_HEADERS.contains(&header.as_str())
         || PER_STORE_HEADER_PREFIXES
             .iter()
@@ -180,15 +180,17 @@ pub(super) fn may_have_units(header: &str) -> bool {
 
 /// Ranks how reliably a header refers to delivered units, with 0 as the most reliable. Returns
 /// `None` if the header means something else.
-pub(super) fn arrival_rank(header: &str) -> Option<usize> {
+pub(super) fn delivered_units_rank(header: &str) -> Option<usize> {
     // `Received to date` is a number of units.
     let text = spaced_words(header).replace(" to date ", " ");
     let ends_with = |word| text.ends_with(&format!(" {word} "));
-    if has_any_word(&text, NON_ARRIVAL_WORDS) || NON_ARRIVAL_LAST_WORDS.split(' ').any(ends_with) {
+    if has_any_word(&text, NON_DELIVERED_UNIT_WORDS)
+        || NON_DELIVERED_UNIT_LAST_WORDS.split(' ').any(ends_with)
+    {
         return None;
     }
     let has_units = QUANTITY_WORDS.iter().any(|word| text.contains(word));
-    ARRIVAL_WORDS.iter().position(|(words, stem)| {
+    DELIVERED_UNIT_WORDS.iter().position(|(words, stem)| {
         let is_named = words.iter().any(|word| text.contains(word));
         let is_negated = text.contains(&format!(" un{stem}"));
         (is_named || has_units && text.contains(&format!(" {stem}"))) && !is_negated
@@ -216,16 +218,16 @@ pub(super) fn may_name_locations(header: &str) -> bool {
 
 /// Whether a column counts missing or damaged units that the column `quantity` may include. Units
 /// that have arrived include no missing ones, and accepted units include no damaged ones either.
-pub(super) fn is_shortfall(header: &str, quantity: &str) -> bool {
+pub(super) fn counts_missing_or_damaged_units(header: &str, quantity: &str) -> bool {
     let text = spaced_words(header)
         .replace(" back order", " backorder")
         .replace(" b o ", " bo ");
-    let is_included = match arrival_rank(quantity) {
+    let is_included = match delivered_units_rank(quantity) {
         None => has_any_word(&text, MISSING_UNIT_WORDS) || has_any_word(&text, DAMAGED_UNIT_WORDS),
         Some(0) => false,
         Some(_) => has_any_word(&text, DAMAGED_UNIT_WORDS),
     };
-    is_included && !has_any_word(&text, NON_UNIT_WORDS)
+    is_included && !has_any_word(&text, NON_SHORTFALL_WORDS)
 }
 
 /// Whether a header has a word for a quantity of any kind.
@@ -262,7 +264,7 @@ fn spaced_words(header: &str) -> String {
 
 /// Whether WooCommerce adds this column only once it reaches the first product that needs it, so
 /// that earlier rows lack the cell.
-pub(super) fn is_added_on_demand(header: &str) -> bool {
+pub(super) fn is_added_mid_file_by_woocommerce(header: &str) -> bool {
     let mut words = header.split_whitespace();
     let first = words.next().unwrap_or_default().to_lowercase();
     let is_numbered = words.next().is_some_and(|word| word.parse::<u32>().is_ok());

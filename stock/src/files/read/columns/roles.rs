@@ -7,7 +7,7 @@ pub(super) const AVAILABLE_COLUMN_NAME: &str = "available";
 
 /// The meaning of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Role {
+pub(crate) enum ColumnRole {
     Sku,
     VariantId,
     Warehouse,
@@ -16,7 +16,7 @@ pub(crate) enum Role {
     Expected,
 }
 
-impl Role {
+impl ColumnRole {
     pub(super) const ALL: [Self; 6] = [
         Self::Sku,
         Self::VariantId,
@@ -41,45 +41,45 @@ impl Role {
 /// A parsed `--column` value, such as `quantity=Bestand`. An empty header means that no column gets
 /// this role.
 #[derive(Debug, Clone)]
-pub(crate) struct NamedColumn {
-    pub(super) role: Role,
+pub(crate) struct ColumnOverride {
+    pub(super) role: ColumnRole,
     pub(super) header: String,
     /// Whether the column is a quantity that has only the available units.
     pub(super) is_available: bool,
 }
 
-impl NamedColumn {
+impl ColumnOverride {
     pub(crate) fn is_quantity(&self) -> bool {
-        self.role == Role::Quantity
+        self.role == ColumnRole::Quantity
     }
 
     /// Returns the column's name in `--column` if it is only allowed in a stock count.
-    pub(crate) fn count_only_name(&self) -> Option<&'static str> {
+    pub(crate) fn name_if_only_for_stock_count(&self) -> Option<&'static str> {
         match self.role {
             _ if self.header.is_empty() => None,
-            Role::Quantity if self.is_available => Some(AVAILABLE_COLUMN_NAME),
-            Role::Expected => Some(self.role.name()),
+            ColumnRole::Quantity if self.is_available => Some(AVAILABLE_COLUMN_NAME),
+            ColumnRole::Expected => Some(self.role.name()),
             _ => None,
         }
     }
 }
 
-impl FromStr for NamedColumn {
+impl FromStr for ColumnOverride {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         let named = text.split_once('=').and_then(|(name, header)| {
             let is_available = name.trim().eq_ignore_ascii_case(AVAILABLE_COLUMN_NAME);
-            let is_meant = |role: &Role| role.name().eq_ignore_ascii_case(name.trim());
-            let role = Role::ALL.into_iter().find(is_meant);
+            let is_meant = |role: &ColumnRole| role.name().eq_ignore_ascii_case(name.trim());
+            let role = ColumnRole::ALL.into_iter().find(is_meant);
             Some(Self {
-                role: role.or(is_available.then_some(Role::Quantity))?,
+                role: role.or(is_available.then_some(ColumnRole::Quantity))?,
                 header: header.trim().to_owned(),
                 is_available,
             })
         });
         named.ok_or_else(|| {
-            let names = Role::ALL.map(Role::name).join(", ");
+            let names = ColumnRole::ALL.map(ColumnRole::name).join(", ");
             format!("expected NAME=HEADER, where NAME is one of {names}, {AVAILABLE_COLUMN_NAME}")
         })
     }

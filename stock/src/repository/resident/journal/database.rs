@@ -9,7 +9,7 @@ use crate::store::{Store, StoreError, Transaction};
 
 /// How many times a conflicting transaction is tried. Instances that start together compete
 /// for the same rows.
-const MAX_ATTEMPTS: u32 = 10;
+const MAX_ATTEMPTS_ON_CONFLICT: u32 = 10;
 
 /// The updated records of the requests that are now in the database, and the rejected requests,
 /// each with its reason.
@@ -23,7 +23,7 @@ pub(super) async fn write_requests<'a>(
     if accepted.is_empty() {
         return Ok(RecordsAndRejections::default());
     }
-    for _ in 1..MAX_ATTEMPTS {
+    for _ in 1..MAX_ATTEMPTS_ON_CONFLICT {
         match try_write(store, accepted).await {
             Err(StoreError::Conflict(_)) => {}
             outcome => return outcome,

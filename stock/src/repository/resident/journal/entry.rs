@@ -72,7 +72,7 @@ impl AcceptedRequest {
 }
 
 /// The accepted requests of an entry, in their order. `None` if the entry is damaged.
-pub(super) fn parse(
+pub(super) fn parse_accepted_requests(
     entry_id: &str,
     fields: &HashMap<String, String>,
 ) -> Option<Vec<AcceptedRequest>> {
@@ -81,7 +81,7 @@ pub(super) fn parse(
     let outcomes = fields
         .get("v")
         .filter(|flags| flags.len() == requests.len())?;
-    let mut versions = parse_versions(fields.get("b")?)?;
+    let mut versions = parse_versions_before_entry(fields.get("b")?)?;
     let mut accepted = |(id, _, stored): (String, u64, Vec<StoredChange>)| {
         let mut epochs = Vec::new();
         let mut changes = Vec::new();
@@ -119,7 +119,7 @@ pub(super) fn parse(
 }
 
 /// Turns a damaged entry into a rejection that preserves all of its fields.
-pub(super) fn reject_unreadable(
+pub(super) fn rejection_for_damaged_entry(
     entry_id: &str,
     fields: &HashMap<String, String>,
 ) -> RejectedRequest {
@@ -128,7 +128,7 @@ pub(super) fn reject_unreadable(
 }
 
 /// The version of each record before the entry. The field `b` has seven numbers for each.
-fn parse_versions(before: &str) -> Option<Vec<u64>> {
+fn parse_versions_before_entry(before: &str) -> Option<Vec<u64>> {
     let versions = before.split(' ').skip(5).step_by(7);
     versions.map(|version| version.parse().ok()).collect()
 }

@@ -64,7 +64,7 @@ impl Connector {
     }
 
     /// Returns the current connection, or opens a new one if there is none or it is broken.
-    pub(super) async fn get(&self) -> RedisResult<Connection> {
+    pub(super) async fn get_or_connect(&self) -> RedisResult<Connection> {
         let mut state = self.state.lock().await;
         if let Some(connection) = state
             .newest
@@ -81,7 +81,7 @@ impl Connector {
             return Err(error.clone());
         }
         // Box this large future. Otherwise the future of every request would reserve room for it.
-        match Box::pin(self.connect(state.newest.as_ref())).await {
+        match Box::pin(self.connect_and_kill_broken(state.newest.as_ref())).await {
             Ok(connection) => {
                 *state = ConnectorState {
                     newest: Some(connection.clone()),
@@ -90,7 +90,9 @@ impl Connector {
                 Ok(connection)
             }
             Err(error) => {
-                let pause = state.failures.record_failure(&self.redis, &error);
+                let pause = state
+                    .failures
+                    .note_failure_and_next_delay(&self.redis, &error);
                 state.last_failure = Some((error.clone(), Instant::now() + pause));
                 Err(error)
             }
@@ -98,14 +100,17 @@ impl Connector {
     }
 
     /// Opens a new connection, and kills the `broken` one on the server before returning it.
-    async fn connect(&self, broken: Option<&Connection>) -> RedisResult<Connection> {
+    async fn connect_and_kill_broken(
+        &self,
+        broken: Option<&Connection>,
+    ) -> RedisResult<Connection> {
         let mut link = connection::Connection::open(&self.redis, RESPONSE_TIMEOUT, |_| ()).await?;
         let mut hello = redis::pipe();
         hello.cmd("INFO").cmd("CLIENT").arg("ID");
         let (info, client_id): (String, i64) = hello.query_async(&mut link.commands).await?;
         let run_id: Arc<str> = run_id_if_suitable(&info)?.into();
         if broken.is_none_or(|broken| broken.run_id != run_id) {
-            warn_of_failovers(&info, broken);
+            warn_of_failover_data_loss(&info, broken);
         }
         // This connection replaces a broken one, whose last commands may still be on their way.
         // Kill the broken connection on the server, so that they cannot run after newer commands. A
@@ -136,7 +141,7 @@ impl Connector {
 impl Connection {
     /// Marks the connection for replacement if the error shows that it is broken, or that the
     /// server has become a replica.
-    pub(super) fn report_error(&self, error: &RedisError) {
+    pub(super) fn mark_broken_if_needed(&self, error: &RedisError) {
         // Search the whole text for READONLY, because Redis 6 puts that code in the middle of a
         // script's error.
         if error.is_io_error() || error.to_string().to_ascii_uppercase().contains("READONLY") {
@@ -147,7 +152,7 @@ impl Connection {
 
 /// Logs a warning if a server that is new to this instance may be missing accepted orders, or could
 /// lose some in a failover.
-fn warn_of_failovers(info: &str, previous: Option<&Connection>) {
+fn warn_of_failover_data_loss(info: &str, previous: Option<&Connection>) {
     if previous.is_some() {
         tracing::warn!(
             "another Redis server has taken over the resident records, or the server has restarted: \

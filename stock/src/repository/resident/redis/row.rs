@@ -16,7 +16,7 @@ pub(super) const RESIDENCE_FIELDS: [&str; 3] = ["run_id", "epoch", "pending"];
 
 /// The state of a record in Redis.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct CachedRow {
+pub(crate) struct RedisRecordState {
     pub(crate) epoch: Option<u64>,
     /// Whether Redis may accept orders for the record, which it must have loaded since its last
     /// restart.
@@ -29,7 +29,7 @@ pub(crate) struct CachedRow {
     pub(crate) pending: u64,
 }
 
-impl CachedRow {
+impl RedisRecordState {
     pub(super) fn parse(key: StockKey, run_id: &str, fields: &[Value]) -> Self {
         let [holder, epoch, pending, record @ ..] = fields else {
             return Self::default();

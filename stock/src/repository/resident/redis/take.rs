@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use redis::{Script, Value};
 
-use super::row::CachedRow;
+use super::row::RedisRecordState;
 use super::{ORDERS_STREAM_KEY, REQUEST_IDS_KEY, ResidentRedis, hash_key};
 use crate::domain::operation::StockKey;
 use crate::domain::request::RequestId;
@@ -20,16 +20,16 @@ pub(crate) struct NewOrder {
     /// The order's changes, encoded for the stream. If this is empty, Redis only checks whether
     /// there are too few units, and does not place the order.
     pub(crate) text: String,
-    pub(crate) shares: Vec<RecordShare>,
+    pub(crate) shares: Vec<UnitsToTake>,
 }
 
 /// The result of an order.
 #[derive(Debug)]
 pub(crate) enum TakeResult {
     /// The order has its units. Contains the records as they were before the order.
-    Placed(Vec<CachedRow>),
+    Placed(Vec<RedisRecordState>),
     /// A record has too few units.
-    TooFewUnits(Vec<CachedRow>),
+    TooFewUnits(Vec<RedisRecordState>),
     /// Redis knows the request id.
     KnownId,
     /// A record has to be loaded.
@@ -40,7 +40,7 @@ pub(crate) enum TakeResult {
 
 /// The units that an order takes from one record, and the epoch that the record must have in Redis.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct RecordShare {
+pub(crate) struct UnitsToTake {
     pub(crate) key: StockKey,
     pub(crate) epoch: u64,
     pub(crate) units: u64,
@@ -54,13 +54,13 @@ impl ResidentRedis {
         orders: Vec<NewOrder>,
     ) -> Vec<Result<TakeResult, RepositoryError>> {
         let (mut records, mut index) = (Vec::new(), HashMap::new());
-        for RecordShare { key, epoch, .. } in orders.iter().flat_map(|order| &order.shares) {
+        for UnitsToTake { key, epoch, .. } in orders.iter().flat_map(|order| &order.shares) {
             index.entry((*key, *epoch)).or_insert_with(|| {
                 records.push((*key, *epoch));
                 records.len() - 1
             });
         }
-        let index = |share: &RecordShare| index[&(share.key, share.epoch)];
+        let index = |share: &UnitsToTake| index[&(share.key, share.epoch)];
         let mut is_sent = false;
         let response = self.with_connection(async |commands, run_id| {
             let mut call = TAKE_SCRIPT.key((ORDERS_STREAM_KEY, REQUEST_IDS_KEY));
@@ -77,7 +77,7 @@ impl ResidentRedis {
             is_sent = true;
             let (rows, words): (Vec<Vec<Value>>, String) = call.invoke_async(commands).await?;
             let rows = rows.iter().zip(&records);
-            let rows = rows.map(|(row, (key, _))| CachedRow::parse(*key, run_id, row));
+            let rows = rows.map(|(row, (key, _))| RedisRecordState::parse(*key, run_id, row));
             Ok((Vec::from_iter(rows), words))
         });
         let (mut rows, words) = match response.await {

@@ -13,7 +13,7 @@ use crate::service::problem::{Code, Problem};
 use crate::store::feed::{ChangeCursor, FeedHead};
 
 /// How often the head is read while consumers are waiting for changes.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const HEAD_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Caches the latest read of the feed's head for all consumers.
 #[derive(Debug, Default)]
@@ -55,7 +55,10 @@ struct SharedPage {
 
 impl Feed {
     /// Returns an empty page whose cursor points at the current end of the log.
-    pub(super) async fn latest_cursor(&self, app: &AppState) -> Result<Arc<FeedResponse>, Problem> {
+    pub(super) async fn empty_page_at_head(
+        &self,
+        app: &AppState,
+    ) -> Result<Arc<FeedResponse>, Problem> {
         let arrived = Instant::now();
         let reading = self
             .recent_head_read(app, |read| read.started_at > arrived)
@@ -65,7 +68,7 @@ impl Feed {
 
     /// Returns the changes after `cursor`. If there are none, waits for one until `wait` has
     /// elapsed or the service shuts down.
-    pub(super) async fn next(
+    pub(super) async fn wait_for_changes_after(
         &self,
         app: &AppState,
         mut cursor: ChangeCursor,
@@ -83,11 +86,11 @@ impl Feed {
                 }
                 let covers_cursor =
                     reading.head.has_reached(&cursor) || reading.started_at > arrived;
-                covers_cursor && reading.finished_at.elapsed() < POLL_INTERVAL
+                covers_cursor && reading.finished_at.elapsed() < HEAD_POLL_INTERVAL
             };
             let reading = self.recent_head_read(app, is_usable).await?;
-            let changes = reading.changes(app, cursor).await?;
-            let next_read = reading.finished_at + POLL_INTERVAL;
+            let changes = reading.read_changes_after(app, cursor).await?;
+            let next_read = reading.finished_at + HEAD_POLL_INTERVAL;
             if !changes.list.items.is_empty() || next_read > arrived + wait {
                 return Ok(changes);
             }
@@ -115,7 +118,7 @@ impl Feed {
         let started_at = Instant::now();
         let reading = HeadRead {
             started_at,
-            head: app.read(app.inventory.feed_head(&earlier)).await?,
+            head: app.run_read(app.inventory.feed_head(&earlier)).await?,
             finished_at: Instant::now(),
             page: Mutex::default(),
         };
@@ -124,7 +127,7 @@ impl Feed {
 }
 
 impl HeadRead {
-    async fn changes(
+    async fn read_changes_after(
         &self,
         app: &AppState,
         after: ChangeCursor,
@@ -138,26 +141,30 @@ impl HeadRead {
                 "the cursor is newer than the log, so it is from another database or from before a restore",
             ));
         }
-        if self.head.has_gone_back_since(&after) {
+        if self.head.was_restored_since(&after) {
             return Err(gone(
                 "the database was restored or has lost changes since the cursor was issued",
             ));
         }
-        let page = self.page(after).await;
+        let page = self.shared_page_after(after).await;
         let read = async {
-            let Some(changes) = app.inventory.changes(&page.after, &self.head).await? else {
+            let Some(changes) = app
+                .inventory
+                .read_change_page(&page.after, &self.head)
+                .await?
+            else {
                 return Ok(None);
             };
             let items = changes.items.into_iter().map(Into::into).collect();
             Ok(Some(FeedResponse::new(items, changes.next)))
         };
-        let changes = page.changes.get_or_try_init(|| app.read(read)).await?;
+        let changes = page.changes.get_or_try_init(|| app.run_read(read)).await?;
         changes
             .clone()
             .ok_or_else(|| gone("changes after the cursor were pruned"))
     }
 
-    async fn page(&self, after: ChangeCursor) -> Arc<SharedPage> {
+    async fn shared_page_after(&self, after: ChangeCursor) -> Arc<SharedPage> {
         let mut page = self.page.lock().await;
         if page.after != after {
             *page = Arc::new(SharedPage {

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_path_to_error::Segment;
 
-use super::url_fields::{BodyOnlyFields, UrlFields};
+use super::url_fields::{BodyFieldsInUrl, BodyOnlyFields};
 use crate::engine::{Wait, Waits};
 use crate::service::app::{App, WritePermit};
 use crate::service::memory::MemoryReservation;
@@ -18,11 +18,12 @@ use crate::service::problem::{Code, Problem};
 
 /// The `Content-Encoding` values that mean compression. Other values are ignored, because some
 /// clients put a charset in that header.
-const COMPRESSIONS: [&str; 6] = ["gzip", "x-gzip", "deflate", "br", "zstd", "compress"];
+const COMPRESSED_CONTENT_ENCODINGS: [&str; 6] =
+    ["gzip", "x-gzip", "deflate", "br", "zstd", "compress"];
 
 /// The largest invalid body, in bytes, that is parsed again to compare it with the URL's
 /// parameters.
-const MAX_INVALID_BODY_TO_REPARSE: usize = 16 << 10;
+const MAX_INVALID_BODY_BYTES_TO_REPARSE: usize = 16 << 10;
 
 /// Windows programs put these bytes at the start of UTF-8 text.
 const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
@@ -47,8 +48,8 @@ impl<T: DeserializeOwned + BodyOnlyFields + LineCount> FromRequest<App> for Body
 
     async fn from_request(request: Request, app: &App) -> Result<Self, Problem> {
         let permit = app.acquire_write_permit(request.extensions().get().cloned())?;
-        check_headers(request.headers())?;
-        let in_url = UrlFields::from_request::<T>(&request);
+        require_uncompressed_json(request.headers())?;
+        let in_url = BodyFieldsInUrl::from_request::<T>(&request);
         let read = read_body(request, app.settings.base.body_limit);
         let bytes = tokio::time::timeout(app.settings.base.request_timeout, read)
             .await
@@ -56,26 +57,26 @@ impl<T: DeserializeOwned + BodyOnlyFields + LineCount> FromRequest<App> for Body
                 Problem::new(Code::REQUEST_TIMEOUT, "the body did not arrive in time")
             })??;
         Waits::current().begin(Wait::Database);
-        let text = check_utf8(&bytes)?;
+        let text = check_encoding_and_strip_bom(&bytes)?;
         let body = parse(text);
         // NOTE: the check of the URL's fields parses the body again, into a `serde_json::Value`. Do
         // that only if the body is valid or small. Unlike `T`, a `Value` accepts lists of any
         // length, so a large invalid body could use a lot of memory.
-        if !in_url.is_empty() && (body.is_ok() || text.len() <= MAX_INVALID_BODY_TO_REPARSE) {
-            in_url.check(&parse(text)?)?;
+        if !in_url.is_empty() && (body.is_ok() || text.len() <= MAX_INVALID_BODY_BYTES_TO_REPARSE) {
+            in_url.check_against_body(&parse(text)?)?;
         }
         let body: T = body?;
         if let Some(memory) = &permit.memory {
             memory.grow_to_parsed(text.len(), body.line_count())?;
         }
-        if may_have_unnamed_list(text) {
+        if may_have_positional_fields(text) {
             reject_positional_fields(&parse(text)?)?;
         }
         Ok(Self(body, permit))
     }
 }
 
-fn check_headers(headers: &HeaderMap) -> Result<(), Problem> {
+fn require_uncompressed_json(headers: &HeaderMap) -> Result<(), Problem> {
     let text = |name| {
         let value = headers.get(name).and_then(|value| value.to_str().ok());
         value.unwrap_or_default().to_ascii_lowercase()
@@ -89,7 +90,7 @@ fn check_headers(headers: &HeaderMap) -> Result<(), Problem> {
     }
     let encodings = text(CONTENT_ENCODING);
     let mut encodings = encodings.split(',').map(str::trim);
-    match encodings.find(|encoding| COMPRESSIONS.contains(encoding)) {
+    match encodings.find(|encoding| COMPRESSED_CONTENT_ENCODINGS.contains(encoding)) {
         Some(compression) => Err(compression_problem(compression)),
         None => Ok(()),
     }
@@ -128,7 +129,7 @@ async fn read_body(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
 
 /// Strips a UTF-8 byte order mark. Rejects the body if its first bytes show that it is gzip or
 /// UTF-16.
-fn check_utf8(bytes: &[u8]) -> Result<&[u8], Problem> {
+fn check_encoding_and_strip_bom(bytes: &[u8]) -> Result<&[u8], Problem> {
     match bytes {
         [0x1F, 0x8B, ..] => Err(compression_problem("gzip")),
         [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [b'{', 0, ..] | [0, b'{', ..] => {
@@ -174,7 +175,7 @@ fn explain_parse_error<T: DeserializeOwned>(text: &[u8], error: &serde_json::Err
 
 /// A cheap check for arrays that are not the value of a field. If every `[` follows a colon, as in
 /// most bodies, there are none and the full check can be skipped.
-fn may_have_unnamed_list(text: &[u8]) -> bool {
+fn may_have_positional_fields(text: &[u8]) -> bool {
     let mut before_lists = text.rsplit(|byte| *byte == b'[').skip(1);
     before_lists.any(|before| !before.trim_ascii_end().ends_with(b":"))
 }
@@ -205,7 +206,7 @@ mod tests {
     #[test]
     fn the_json_body_precheck_flags_only_arrays_that_are_not_field_values() {
         for named in ["{}", r#"{"lines": [{"warehouse_ids" :  [1, 2]}]}"#] {
-            assert!(!may_have_unnamed_list(named.as_bytes()), "{named}");
+            assert!(!may_have_positional_fields(named.as_bytes()), "{named}");
         }
         for unnamed in [
             "[1]",
@@ -213,7 +214,7 @@ mod tests {
             r#"{"lines": [ [1]]}"#,
             r#"{"lines": [{}, [1]]}"#,
         ] {
-            assert!(may_have_unnamed_list(unnamed.as_bytes()), "{unnamed}");
+            assert!(may_have_positional_fields(unnamed.as_bytes()), "{unnamed}");
         }
     }
 }

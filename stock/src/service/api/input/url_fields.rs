@@ -20,9 +20,9 @@ pub(in crate::service::api) trait BodyOnlyFields {
 }
 
 /// The query parameters that share a name with a body field, with their values.
-pub(super) struct UrlFields(BTreeMap<&'static str, BTreeSet<String>>);
+pub(super) struct BodyFieldsInUrl(BTreeMap<&'static str, BTreeSet<String>>);
 
-impl UrlFields {
+impl BodyFieldsInUrl {
     /// Collects the parameters, skipping empty values and a `request_id` that matches the
     /// `Idempotency-Key` header.
     pub(super) fn from_request<T: BodyOnlyFields>(request: &Request) -> Self {
@@ -53,7 +53,7 @@ impl UrlFields {
     }
 
     /// Rejects values that the body lacks or contradicts.
-    pub(super) fn check(&self, body: &Value) -> Result<(), Problem> {
+    pub(super) fn check_against_body(&self, body: &Value) -> Result<(), Problem> {
         let misplaced: Vec<_> = self
             .0
             .iter()

@@ -115,7 +115,7 @@ order_body! {
 
 impl LineCount for OrderLock {
     fn line_count(&self) -> usize {
-        self.lines().count()
+        self.lines().count_for_memory_limit()
     }
 }
 
@@ -132,7 +132,7 @@ impl BodyOnlyFields for OrderLock {
 
 impl LineCount for OrderMove {
     fn line_count(&self) -> usize {
-        self.lines().count()
+        self.lines().count_for_memory_limit()
     }
 }
 
@@ -148,7 +148,7 @@ impl BodyOnlyFields for OrderCancellation {
 
 impl LineCount for OrderReturn {
     fn line_count(&self) -> usize {
-        self.lines().count()
+        self.lines().count_for_memory_limit()
     }
 }
 
@@ -210,7 +210,7 @@ pub(super) struct Lines<'a>(&'a [OrderLineInput]);
 impl<'a> Lines<'a> {
     /// Counts the lines for the memory limit. Every eight `warehouse_ids` count as one more line,
     /// because they take as much memory.
-    fn count(self) -> usize {
+    fn count_for_memory_limit(self) -> usize {
         let lists = self.0.iter().filter_map(|line| line.warehouse_ids.as_ref());
         self.0.len() + lists.map(|ids| ids.len()).sum::<usize>() / 8
     }
@@ -221,7 +221,7 @@ impl<'a> Lines<'a> {
     }
 
     /// Adds the failing line's SKU to an error.
-    pub(super) fn add_sku_to(self, problem: Problem) -> Problem {
+    pub(super) fn add_failing_sku_to(self, problem: Problem) -> Problem {
         match problem.line().and_then(|line| self.0.get(line - 1)) {
             Some(line) => line.add_sku_to(problem),
             None => problem,
@@ -230,14 +230,18 @@ impl<'a> Lines<'a> {
 
     /// Validates and converts the lines. `keep` is the default for lines that do not set their own.
     fn validate(self, keep: Option<Quantity>) -> Result<Vec<Line>, Problem> {
-        convert_lines(self.0, |line| line.line(keep))
+        convert_lines(self.0, |line| line.to_validated_line(keep))
     }
 }
 
 impl OrderLock {
-    pub(super) fn call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, LockOrder>, Problem> {
+    pub(super) fn build_call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, LockOrder>, Problem> {
         let expires_in = self.expires_in.as_ref().map(parse_expires_in).transpose()?;
-        let keep = self.keep.as_ref().map(Number::keep).transpose()?;
+        let keep = self
+            .keep
+            .as_ref()
+            .map(Number::to_units_to_keep)
+            .transpose()?;
         let mut call = order.lock(self.lines().validate(keep)?);
         if let Some(expires_in) = expires_in {
             call = call.expires_in(expires_in);
@@ -258,7 +262,7 @@ impl OrderLock {
 
 impl OrderMove {
     /// Adds the lines to a call, if there are any.
-    pub(super) fn call<'a>(
+    pub(super) fn add_lines_to_call<'a>(
         &self,
         call: Call<'a, MoveOrder>,
     ) -> Result<Call<'a, MoveOrder>, Problem> {
@@ -274,7 +278,7 @@ impl OrderMove {
 }
 
 impl OrderReturn {
-    pub(super) fn call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> {
+    pub(super) fn build_call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> {
         Ok(order.return_lines(self.lines().validate(None)?))
     }
 
@@ -290,7 +294,7 @@ impl OrderCancellation {
 }
 
 impl OrderExtension {
-    pub(super) fn call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> {
+    pub(super) fn build_call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> {
         Ok(order.extend(parse_expires_in(&self.expires_in)?))
     }
 
@@ -301,7 +305,7 @@ impl OrderExtension {
 
 impl OrderLineInput {
     /// Validates and converts the line. `keep` applies unless the line sets its own.
-    fn line(&self, keep: Option<Quantity>) -> Result<Line, Problem> {
+    fn to_validated_line(&self, keep: Option<Quantity>) -> Result<Line, Problem> {
         let line = self.build_line(self.record_name()?, keep);
         line.map_err(|problem| self.add_sku_to(problem))
     }
@@ -325,12 +329,16 @@ impl OrderLineInput {
             let id = |Warehouse(id): &Warehouse| Ok(id.id("an id in warehouse_ids")?.get());
             line = line.warehouses(ids.iter().map(id).collect::<Result<Vec<_>, Problem>>()?);
         }
-        let own_keep = self.keep.as_ref().map(Number::keep).transpose()?;
+        let own_keep = self
+            .keep
+            .as_ref()
+            .map(Number::to_units_to_keep)
+            .transpose()?;
         if let Some(keep) = own_keep.or(keep) {
             line = line.keep(keep.get());
         }
         if let Some(limit) = &self.limit {
-            line = line.limit(limit.get("limit")?);
+            line = line.limit(limit.to_safe_integer("limit")?);
         }
         Ok(line)
     }
@@ -342,5 +350,7 @@ impl OrderLineInput {
 }
 
 fn parse_expires_in(number: &Number) -> Result<Duration, Problem> {
-    number.get("expires_in").map(Duration::from_secs)
+    number
+        .to_safe_integer("expires_in")
+        .map(Duration::from_secs)
 }

@@ -46,7 +46,7 @@ const fn default_headers(cache: &'static str, policy: &'static str) -> DefaultHe
 
 /// Returns the client's request id if it can be logged without escaping, and otherwise generates
 /// one.
-pub(super) fn request_id(headers: &HeaderMap) -> HeaderValue {
+pub(super) fn client_or_generated_request_id(headers: &HeaderMap) -> HeaderValue {
     let is_usable = |id: &&HeaderValue| {
         (1..=128).contains(&id.len())
             && id
@@ -111,7 +111,7 @@ mod tests {
         let with = |id: &str| {
             let headers =
                 HeaderMap::from_iter([(REQUEST_ID_HEADER, HeaderValue::from_str(id).unwrap())]);
-            request_id(&headers)
+            client_or_generated_request_id(&headers)
         };
         for usual in ["abc-1.2:3", "a/b+c==", "Root=1-67;Parent=53", "|4bf.1."] {
             assert_eq!(with(usual), usual);
@@ -119,7 +119,10 @@ mod tests {
         for strange in ["", "a b", "a\\b", "a=\"b\"", &"x".repeat(129)] {
             assert_eq!(with(strange).len(), 32, "{strange}");
         }
-        assert_ne!(request_id(&HeaderMap::new()), request_id(&HeaderMap::new()));
+        assert_ne!(
+            client_or_generated_request_id(&HeaderMap::new()),
+            client_or_generated_request_id(&HeaderMap::new())
+        );
     }
 
     #[test]

@@ -12,7 +12,7 @@ use axum::extract::Request;
 use hyper::body::Frame;
 use parking_lot::Mutex;
 
-use crate::service::memory::{BodyMemory, MemoryReservation};
+use crate::service::memory::{BodyMemoryPool, MemoryReservation};
 
 /// How long to wait for the rest of a body after the response is known.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -30,13 +30,13 @@ struct SharedBody(Arc<Mutex<Body>>);
 impl RequestBody {
     /// Takes the request's body, leaving a shared handle to it in its place. Returns `None` if the
     /// request has no body.
-    pub(super) fn take_from(request: &mut Request, memory: &BodyMemory) -> Option<Self> {
+    pub(super) fn take_from(request: &mut Request, memory: &BodyMemoryPool) -> Option<Self> {
         if request.body().is_end_stream() {
             return None;
         }
         let body = SharedBody(Arc::new(Mutex::new(std::mem::take(request.body_mut()))));
         *request.body_mut() = Body::new(body.clone());
-        let reservation = memory.reservation();
+        let reservation = memory.empty_reservation();
         request.extensions_mut().insert(reservation.clone());
         Some(Self { body, reservation })
     }

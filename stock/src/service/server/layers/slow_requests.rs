@@ -9,18 +9,18 @@ use tracing::{Instrument as _, Span};
 use crate::domain::operation::Id;
 use crate::domain::request::{OrderId, Request};
 use crate::domain::sku::Sku;
-use crate::engine::{Timeline, Waits};
+use crate::engine::{WaitTimeline, Waits};
 use crate::inventory::Inventory;
 
 /// Users refer to this target in `RUST_LOG`, so it must not change.
 const LOG_TARGET: &str = "stock::slow";
 
 /// A change that takes at least this long is logged as slow.
-const SLOW_REQUEST_THRESHOLD: Duration = Duration::from_secs(2);
+const SLOW_CHANGE_THRESHOLD: Duration = Duration::from_secs(2);
 
 /// The minimum time between warnings. During an outage, thousands of requests are slow for the same
 /// reason.
-const WARNING_INTERVAL: Duration = Duration::from_secs(1);
+const MIN_WARNING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a warning waits for the SKU of its record.
 const SKU_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -33,7 +33,7 @@ pub(super) struct SlowRequestLog {
 
 /// Times a request, and logs it on drop if it was slow. Logging on drop also covers requests whose
 /// client gives up.
-pub(super) struct Stopwatch<'a> {
+pub(super) struct SlowRequestTimer<'a> {
     pub(super) waits: Waits,
     log: &'a SlowRequestLog,
     span: Span,
@@ -52,9 +52,9 @@ impl SlowRequestLog {
         Self { inventory, limit }
     }
 
-    pub(super) fn start_stopwatch(&self, span: Span) -> Stopwatch<'_> {
+    pub(super) fn start_timer(&self, span: Span) -> SlowRequestTimer<'_> {
         let started = Instant::now();
-        Stopwatch {
+        SlowRequestTimer {
             waits: Waits::start(started),
             log: self,
             span,
@@ -63,12 +63,12 @@ impl SlowRequestLog {
     }
 }
 
-impl Drop for Stopwatch<'_> {
+impl Drop for SlowRequestTimer<'_> {
     fn drop(&mut self) {
         let now = Instant::now();
         let took = now - self.started;
-        if took >= SLOW_REQUEST_THRESHOLD
-            && let Some(left_out) = self.log.limit.lock().admit(now)
+        if took >= SLOW_CHANGE_THRESHOLD
+            && let Some(left_out) = self.log.limit.lock().admit_and_take_suppressed_count(now)
             && let Some(timeline) = self.waits.timeline(now)
             && let Ok(runtime) = Handle::try_current()
         {
@@ -81,17 +81,22 @@ impl Drop for Stopwatch<'_> {
 impl WarningRateLimit {
     /// Decides whether a warning may be logged now. If so, returns how many were suppressed since
     /// the previous one.
-    fn admit(&mut self, now: Instant) -> Option<u64> {
+    fn admit_and_take_suppressed_count(&mut self, now: Instant) -> Option<u64> {
         if self.next_warning.is_some_and(|next| now < next) {
             self.left_out += 1;
             return None;
         }
-        self.next_warning = Some(now + WARNING_INTERVAL);
+        self.next_warning = Some(now + MIN_WARNING_INTERVAL);
         Some(std::mem::take(&mut self.left_out))
     }
 }
 
-async fn log_slow_request(inventory: Inventory, timeline: Timeline, took: Duration, left_out: u64) {
+async fn log_slow_request(
+    inventory: Inventory,
+    timeline: WaitTimeline,
+    took: Duration,
+    left_out: u64,
+) {
     let request = timeline.request.as_deref();
     let sku = match timeline.record {
         Some(key) => look_up_sku(&inventory, key.variant_id).await,
@@ -138,7 +143,8 @@ mod tests {
     fn slow_request_warnings_are_limited_to_one_a_second_and_count_skipped_ones() {
         let start = Instant::now();
         let mut limit = WarningRateLimit::default();
-        let admit = |millis| limit.admit(start + Duration::from_millis(millis));
+        let admit =
+            |millis| limit.admit_and_take_suppressed_count(start + Duration::from_millis(millis));
         let warnings = [0, 1, 999, 1_000, 5_000].map(admit);
         assert_eq!(warnings, [Some(0), None, None, Some(2), Some(0)]);
     }

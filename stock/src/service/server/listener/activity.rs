@@ -27,7 +27,7 @@ struct ActivityState {
 
 /// Marks a request as in flight, from the arrival of its headers to the end of its response.
 #[derive(Debug)]
-pub(super) struct InFlight {
+pub(super) struct InFlightRequest {
     activity: Arc<Activity>,
     is_probe: bool,
     _slot: Option<OwnedSemaphorePermit>,
@@ -36,9 +36,9 @@ pub(super) struct InFlight {
 /// A response body that keeps its request in flight until it is dropped, so that an event stream
 /// does not count as idle.
 #[derive(Debug)]
-pub(super) struct ResponseBody {
+pub(super) struct InFlightResponseBody {
     body: Body,
-    _request: InFlight,
+    _request: InFlightRequest,
 }
 
 impl Activity {
@@ -57,12 +57,12 @@ impl Activity {
         self: &Arc<Self>,
         is_probe: bool,
         slot: Option<OwnedSemaphorePermit>,
-    ) -> InFlight {
+    ) -> InFlightRequest {
         let mut state = self.0.lock();
         state.has_had_request = true;
         state.requests += 1;
         state.probes += usize::from(is_probe);
-        InFlight {
+        InFlightRequest {
             activity: self.clone(),
             is_probe,
             _slot: slot,
@@ -77,13 +77,13 @@ impl Activity {
         self.0.lock().requests > 0
     }
 
-    pub(super) fn is_probing(&self) -> bool {
+    pub(super) fn has_probe_in_flight(&self) -> bool {
         self.0.lock().probes > 0
     }
 
     /// Waits until the connection has been idle for `time`. Idle time before this call does not
     /// count.
-    pub(super) async fn wait_until_idle(&self, time: Duration) {
+    pub(super) async fn wait_until_idle_for(&self, time: Duration) {
         let mut until = Instant::now() + time;
         loop {
             sleep_until(until).await;
@@ -102,16 +102,16 @@ impl Activity {
     }
 }
 
-impl InFlight {
-    pub(super) fn attach_to(self, body: Body) -> ResponseBody {
-        ResponseBody {
+impl InFlightRequest {
+    pub(super) fn attach_to(self, body: Body) -> InFlightResponseBody {
+        InFlightResponseBody {
             body,
             _request: self,
         }
     }
 }
 
-impl Drop for InFlight {
+impl Drop for InFlightRequest {
     fn drop(&mut self) {
         let mut state = self.activity.0.lock();
         state.requests -= 1;
@@ -120,7 +120,7 @@ impl Drop for InFlight {
     }
 }
 
-impl HttpBody for ResponseBody {
+impl HttpBody for InFlightResponseBody {
     type Data = Bytes;
     type Error = axum::Error;
 

@@ -20,7 +20,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-use super::activity::{Activity, ResponseBody};
+use super::activity::{Activity, InFlightResponseBody};
 use super::slots::{ConnectionSlots, Slot};
 use crate::error_chain::chain;
 use crate::metrics::GaugeIncrement;
@@ -31,7 +31,7 @@ use crate::service::server::routes::Routes;
 const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long to wait for an idle client to acknowledge that its connection is closing.
-const IDLE_CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+const IDLE_CLOSE_ACK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How often the service checks that HTTP/2 clients are still there.
 const HTTP2_PING_INTERVAL: Duration = Duration::from_secs(15);
@@ -95,7 +95,7 @@ impl Connection {
     }
 
     async fn serve_http(&self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
-        let builder = self.builder();
+        let builder = self.http_connection_builder();
         let service = service_fn(|request| self.respond(request));
         let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
         let is_idle = tokio::select! {
@@ -104,16 +104,16 @@ impl Connection {
             () = self.closing.cancelled() => false,
             // Shut down an idle connection. It also counts as idle while the client has sent only
             // part of its headers, or does not read the response.
-            () = self.activity.wait_until_idle(self.idle_timeout) => true,
+            () = self.activity.wait_until_idle_for(self.idle_timeout) => true,
         };
         connection.as_mut().graceful_shutdown();
         tokio::select! {
             result = connection => log_connection_error(result),
-            () = self.activity.wait_until_idle(IDLE_CLOSE_TIMEOUT), if is_idle => {}
+            () = self.activity.wait_until_idle_for(IDLE_CLOSE_ACK_TIMEOUT), if is_idle => {}
         }
     }
 
-    fn builder(&self) -> Builder<TokioExecutor> {
+    fn http_connection_builder(&self) -> Builder<TokioExecutor> {
         let mut builder = Builder::new(TokioExecutor::new());
         builder
             .http1()
@@ -137,7 +137,7 @@ impl Connection {
     fn respond(
         &self,
         mut request: Request<Incoming>,
-    ) -> impl Future<Output = Result<Response<ResponseBody>, Infallible>> + use<> {
+    ) -> impl Future<Output = Result<Response<InFlightResponseBody>, Infallible>> + use<> {
         let is_concurrent = request.version() == Version::HTTP_2 && self.activity.is_busy();
         let slot = is_concurrent
             .then(|| self.slots.try_take_regular())

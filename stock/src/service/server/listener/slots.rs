@@ -17,10 +17,10 @@ use crate::settings::Settings;
 
 /// How many connections are allowed beyond `STOCK_CLIENTS`. They serve only probes, and reject all
 /// other requests.
-const SPARE_SLOTS: usize = 128;
+const SPARE_SLOTS_FOR_PROBES: usize = 128;
 
 /// How long a spare connection has to send a probe before it can be evicted for a newer one.
-const SPARE_GRACE_PERIOD: Duration = Duration::from_millis(50);
+const SPARE_EVICTION_GRACE_PERIOD: Duration = Duration::from_millis(50);
 
 /// File descriptors set aside for the runtime, SQLite, the shared Redis and DNS lookups.
 const RESERVED_OPEN_FILES: usize = 128;
@@ -30,7 +30,7 @@ const RESERVED_OPEN_FILES: usize = 128;
 const OPEN_FILES_PER_NODE: usize = 4;
 
 /// At least this many clients are admitted, however low the open file limit is.
-const MIN_CLIENTS: usize = 16;
+const MIN_CLIENTS_DESPITE_FILE_LIMIT: usize = 16;
 
 /// The pools of regular and spare connection slots.
 #[derive(Debug)]
@@ -52,14 +52,14 @@ impl ConnectionSlots {
     pub(super) fn new(clients: usize) -> Self {
         Self {
             regular: Arc::new(Semaphore::new(clients)),
-            spare: Arc::new(Semaphore::new(SPARE_SLOTS)),
+            spare: Arc::new(Semaphore::new(SPARE_SLOTS_FOR_PROBES)),
             slot_needed: Notify::new(),
         }
     }
 
     /// Takes a slot for a new connection, evicting a spare connection if none is free. Without
     /// eviction, clients that send nothing would leave probes stuck in the accept queue.
-    pub(super) async fn take(&self) -> Slot {
+    pub(super) async fn take_or_evict_spare(&self) -> Slot {
         if self.regular.available_permits() + self.spare.available_permits() == 0 {
             self.slot_needed.notify_one();
         }
@@ -84,9 +84,9 @@ impl ConnectionSlots {
     /// Waits until this spare connection has to give up its slot to a newer one.
     pub(super) async fn wait_until_evicted(&self, activity: &Activity) {
         loop {
-            tokio::time::sleep(SPARE_GRACE_PERIOD).await;
+            tokio::time::sleep(SPARE_EVICTION_GRACE_PERIOD).await;
             self.slot_needed.notified().await;
-            if !activity.is_probing() {
+            if !activity.has_probe_in_flight() {
                 return;
             }
             self.slot_needed.notify_one();
@@ -99,12 +99,14 @@ impl ConnectionSlots {
 pub(in crate::service) fn fit_clients_to_file_limit(settings: &Settings) -> usize {
     let nodes = settings.nodes().map_or(0, |nodes| nodes.len());
     let reserved = RESERVED_OPEN_FILES
-        + SPARE_SLOTS
+        + SPARE_SLOTS_FOR_PROBES
         + settings.database_connections as usize
         + OPEN_FILES_PER_NODE * nodes;
     let needed = settings.clients.saturating_add(reserved);
     let files = usize::try_from(raise_open_file_limit(needed as u64)).unwrap_or(usize::MAX);
-    let clients = files.saturating_sub(reserved).max(MIN_CLIENTS);
+    let clients = files
+        .saturating_sub(reserved)
+        .max(MIN_CLIENTS_DESPITE_FILE_LIMIT);
     if files < needed {
         tracing::warn!(
             files,

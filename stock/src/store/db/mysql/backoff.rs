@@ -13,14 +13,14 @@ const MIN_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
-pub(super) struct Backoff {
+pub(super) struct HostCheckBackoff {
     usual: Duration,
     pause: Duration,
     /// The pause to use after the next rejection. Only a successful check resets it.
     next: Duration,
 }
 
-impl Backoff {
+impl HostCheckBackoff {
     pub(super) fn new(usual: Duration) -> Self {
         Self {
             usual,
@@ -68,7 +68,7 @@ mod tests {
     fn the_host_check_backoff_grows_only_on_rejections_and_resets_on_success() {
         let error = |kind: ErrorKind| StoreError::from(sqlx::Error::Io(kind.into()));
         let rejected = error(ErrorKind::InvalidData);
-        let mut backoff = Backoff::new(Duration::ZERO);
+        let mut backoff = HostCheckBackoff::new(Duration::ZERO);
         let mut seconds_after = |error: Option<&StoreError>| {
             backoff.note_result(error);
             backoff.pause().as_secs()

@@ -13,10 +13,10 @@ use super::{server, status, topology};
 use crate::store::db::commits::DataLossSignal;
 use crate::store::db::with_timeout;
 use crate::store::{Access, StoreError, Writers};
-use crate::timing::{PER_REQUEST_LOCK_TIMEOUT, SHARED_TRANSACTION_LOCK_TIMEOUT};
+use crate::timing::{OWN_TRANSACTION_ROW_LOCK_TIMEOUT, SHARED_TRANSACTION_ROW_LOCK_TIMEOUT};
 
 /// How long to wait for a new connection, or for a free one from the pool.
-pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const CONNECT_OR_ACQUIRE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What a session is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -69,9 +69,9 @@ impl SessionSetup {
         &self,
         options: &MySqlConnectOptions,
     ) -> Result<MySqlConnection, StoreError> {
-        let connected = with_timeout(CONNECT_TIMEOUT, async {
+        let connected = with_timeout(CONNECT_OR_ACQUIRE_TIMEOUT, async {
             let mut connection = MySqlConnection::connect_with(options).await?;
-            self.prepare(&mut connection).await?;
+            self.set_session_variables(&mut connection).await?;
             Ok(connection)
         });
         Ok(connected.await?)
@@ -80,13 +80,13 @@ impl SessionSetup {
     /// How long a session may be idle before the server closes it. This ensures that a process that
     /// is stopped in the middle of a transaction keeps its row locks only slightly longer than a
     /// lease.
-    pub(super) fn wait_timeout(&self) -> Duration {
+    pub(super) fn idle_session_timeout(&self) -> Duration {
         Duration::from_secs(self.access.lease.as_secs() + 1)
     }
 
     /// Sets each session variable that the statements rely on, because servers and URLs have
     /// different defaults.
-    pub(super) async fn prepare(
+    pub(super) async fn set_session_variables(
         &self,
         connection: &mut MySqlConnection,
     ) -> Result<(), sqlx::Error> {
@@ -105,7 +105,7 @@ impl SessionSetup {
         } else {
             let name = status::server_name(&variables);
             self.data_loss
-                .note_server(format!("{name} at {}", self.host));
+                .report_if_server_changed(format!("{name} at {}", self.host));
         }
         if is("log_bin", "ON") && is("binlog_format", "STATEMENT") {
             // Switch this session to row-based logging, because InnoDB rejects writes under READ
@@ -120,16 +120,16 @@ impl SessionSetup {
 
     fn settings_sql(&self) -> String {
         let lock_wait = match self.access.writers {
-            Writers::Queue => PER_REQUEST_LOCK_TIMEOUT.as_secs(),
-            Writers::HoldLeases => SHARED_TRANSACTION_LOCK_TIMEOUT.as_secs(),
+            Writers::Queue => OWN_TRANSACTION_ROW_LOCK_TIMEOUT.as_secs(),
+            Writers::HoldLeases => SHARED_TRANSACTION_ROW_LOCK_TIMEOUT.as_secs(),
         };
-        let table_wait = PER_REQUEST_LOCK_TIMEOUT.as_secs();
+        let table_wait = OWN_TRANSACTION_ROW_LOCK_TIMEOUT.as_secs();
         let mode = match self.mode {
             AccessMode::ReadWrite => "READ WRITE",
             AccessMode::ReadOnly => "READ ONLY",
         };
         let autocommit = u8::from(self.purpose == PoolPurpose::SingleStatements);
-        let wait_timeout = self.wait_timeout().as_secs();
+        let wait_timeout = self.idle_session_timeout().as_secs();
         // Set everything that the store relies on, whatever the server's defaults are:
         // - READ COMMITTED keeps a locking read from blocking the insert of new records.
         // - `lc_messages` selects English, because some errors differ only in their text.
@@ -150,7 +150,9 @@ impl SessionSetup {
 }
 
 /// A connection outside of the pools. The caller closes it.
-pub(super) async fn connect(options: &MySqlConnectOptions) -> Result<MySqlConnection, StoreError> {
+pub(super) async fn connect_outside_pools(
+    options: &MySqlConnectOptions,
+) -> Result<MySqlConnection, StoreError> {
     SessionSetup::default()
         .connect(&with_current_certificates(options))
         .await
@@ -171,7 +173,7 @@ pub(super) fn with_current_certificates(options: &MySqlConnectOptions) -> MySqlC
 pub(super) async fn connect_to_any_address(
     options: &MySqlConnectOptions,
 ) -> Result<(MySqlConnection, MySqlConnectOptions), StoreError> {
-    let error = match connect(options).await {
+    let error = match connect_outside_pools(options).await {
         Err(StoreError::Unavailable(error)) if matches!(&*error, sqlx::Error::Io(io) if io.kind() == TimedOut) => {
             error
         }
@@ -187,7 +189,7 @@ pub(super) async fn connect_to_any_address(
     }
     let attempts = FuturesUnordered::from_iter(addresses.iter().map(|address| async {
         let options = options.clone().host(&address.ip().to_string());
-        Some((connect(&options).await.ok()?, options))
+        Some((connect_outside_pools(&options).await.ok()?, options))
     }));
     let mut connected = pin!(attempts.filter_map(std::future::ready));
     connected.next().await.ok_or(StoreError::Unavailable(error))

@@ -20,8 +20,8 @@ use tokio::sync::watch;
 
 use self::choice::{DistrustReason, HostChoice, HostChooser};
 use self::host::CheckResult;
-use self::monitor::Monitor;
-use super::ChosenHost;
+use self::monitor::HostMonitor;
+use super::ChosenHostPools;
 use super::connect::AccessMode;
 use super::pool::HostPools;
 use crate::store::db::commits::{CommitTracker, DataLossSignal};
@@ -33,15 +33,15 @@ const DEMOTE_ADVICE: &str = "run `SET GLOBAL read_only = ON` there. Stop it inst
     semi-synchronous primary, where that statement would hang";
 
 /// Tells the operator how to make instances trust a host.
-const PROMOTE_ADVICE: &str = "stop any replication on this host, and make it read-only for two seconds; \
+const TRUST_HOST_ADVICE: &str = "stop any replication on this host, and make it read-only for two seconds; \
     any changes that it lacks will be lost";
 
 /// Monitors the hosts of a URL, and publishes the pools of the chosen one.
 pub(super) struct HostFollower {
     pools: PoolFactory,
-    monitors: Vec<Monitor>,
+    monitors: Vec<HostMonitor>,
     chooser: HostChooser,
-    chosen: watch::Sender<ChosenHost>,
+    chosen: watch::Sender<ChosenHostPools>,
 }
 
 impl HostFollower {
@@ -51,8 +51,8 @@ impl HostFollower {
         access: Access,
         data_loss: DataLossSignal,
     ) -> Result<Self, StoreError> {
-        let hosts = url.hosts();
-        let monitors = hosts.iter().cloned().enumerate().map(Monitor::new);
+        let hosts = url.connect_options_per_host();
+        let monitors = hosts.iter().cloned().enumerate().map(HostMonitor::new);
         let mut monitors: Vec<_> = monitors.collect();
         let reports = join_all(monitors.iter_mut().map(|monitor| monitor.check(&[]))).await;
         let checks = reports.iter().cloned();
@@ -71,22 +71,22 @@ impl HostFollower {
             data_loss,
         };
         Ok(Self {
-            chosen: watch::Sender::new(pools.open(choice)),
+            chosen: watch::Sender::new(pools.open_pools_for(choice)),
             pools,
             monitors,
             chooser,
         })
     }
 
-    pub(super) fn chosen(&self) -> watch::Receiver<ChosenHost> {
+    pub(super) fn subscribe_to_chosen_host(&self) -> watch::Receiver<ChosenHostPools> {
         self.chosen.subscribe()
     }
 
     /// Runs until the task is aborted. A silent host does not delay the checks of the others.
-    pub(super) async fn follow(mut self, commits: CommitTracker) {
+    pub(super) async fn monitor_and_switch_hosts(mut self, commits: CommitTracker) {
         let monitors = std::mem::take(&mut self.monitors).into_iter();
         let checks =
-            monitors.map(|monitor| monitor.check_after_pause(self.chooser.wanted_entries()));
+            monitors.map(|monitor| monitor.check_after_pause(self.chooser.entries_to_look_for()));
         let mut checks: FuturesUnordered<_> = checks.collect();
         while let Some((monitor, check)) = checks.next().await {
             let before = self.chooser.choice().cloned();
@@ -95,7 +95,7 @@ impl HostFollower {
             self.chooser.note_check(monitor.host, check);
             self.report_distrusted_writers(&known);
             self.switch_if_changed(before.as_ref());
-            checks.push(monitor.check_after_pause(self.chooser.wanted_entries()));
+            checks.push(monitor.check_after_pause(self.chooser.entries_to_look_for()));
         }
     }
 
@@ -115,7 +115,7 @@ impl HostFollower {
                 host = host_label(&self.pools.hosts[host]),
                 reason = %reason,
                 "a second host takes writes, but this instance will not use it. {}",
-                operator_advice(primaries)
+                distrusted_host_advice(primaries)
             );
         }
     }
@@ -126,7 +126,7 @@ impl HostFollower {
         let Some(choice) = choice.filter(|choice| Some(*choice) != before) else {
             return;
         };
-        let Ok(former) = self.chosen.send_replace(self.pools.open(choice)) else {
+        let Ok(former) = self.chosen.send_replace(self.pools.open_pools_for(choice)) else {
             return;
         };
         // New connections now use the new choice of host. Let open transactions on the old
@@ -138,7 +138,7 @@ impl HostFollower {
                 if host == next || self.chooser.is_synced_writer(*host)
         );
         if !is_healthy {
-            former.abandon();
+            former.fail_all_statements();
         }
         tokio::spawn(former.close());
     }
@@ -152,7 +152,7 @@ struct PoolFactory {
 }
 
 impl PoolFactory {
-    fn open(&self, choice: &HostChoice) -> ChosenHost {
+    fn open_pools_for(&self, choice: &HostChoice) -> ChosenHostPools {
         let (options, status, mode) = match choice {
             HostChoice::Writer { host, status } => {
                 (&self.hosts[*host], status, AccessMode::ReadWrite)
@@ -197,15 +197,15 @@ fn unavailable_error(reason: String) -> StoreError {
 
 /// Returns advice about a distrusted host, given how many hosts take writes. If it is the only one,
 /// it may well be the true primary, so the advice does not start with demoting it.
-fn operator_advice(primaries: u32) -> String {
+fn distrusted_host_advice(primaries: u32) -> String {
     if primaries > 1 {
         format!(
             "If this host is a replica or is outdated, {DEMOTE_ADVICE}. To use this host instead, stop \
-             the other one. Then {PROMOTE_ADVICE}"
+             the other one. Then {TRUST_HOST_ADVICE}"
         )
     } else {
         format!(
-            "If the other host is lost, or you stopped it because it is outdated, {PROMOTE_ADVICE}. \
+            "If the other host is lost, or you stopped it because it is outdated, {TRUST_HOST_ADVICE}. \
              Otherwise restart the primary. If this host is a replica or is outdated, {DEMOTE_ADVICE}"
         )
     }

@@ -14,18 +14,19 @@ use sqlx::migrate::{Migrate as _, MigrateError, Migration};
 use sqlx::mysql::{MySqlConnection, MySqlDatabaseError};
 use sqlx::{AssertSqlSafe, Executor as _};
 
-use super::status::{Role, ServerStatus, WRITE_GATE};
+use super::status::{FAIL_IF_READ_ONLY, Role, ServerStatus};
 use super::topology::rejects_named_locks;
 use crate::store::StoreError;
 use crate::store::db::migrations;
-use crate::store::db::{DATABASE_TIMEOUT, with_timeout};
+use crate::store::db::{DATABASE_RESPONSE_TIMEOUT, with_timeout};
 
 /// Named locks belong to the server, not to the database, and have at most 64 characters. So the
 /// name contains a hash of the database's name. The hash is SHA-2, because MySQL 9 has no MD5.
 const TRY_MIGRATION_LOCK: &str = "SELECT GET_LOCK(CONCAT('stock:', SHA2(DATABASE(), 224)), ?)";
 
-/// How many seconds one attempt waits for the lock. It must be less than [`DATABASE_TIMEOUT`].
-const LOCK_TIMEOUT_SECS: u32 = 2;
+/// How many seconds one attempt waits for the lock. It must be less than
+/// [`DATABASE_RESPONSE_TIMEOUT`].
+const MIGRATION_LOCK_ATTEMPT_SECS: u32 = 2;
 
 /// Turns off MariaDB's statement time limit, which would otherwise abort the migration of a large
 /// table.
@@ -51,10 +52,10 @@ const ALREADY_EXISTS_ERRORS: [u16; 5] = [1050, 1060, 1061, 1826, 3822];
 
 /// Brings the tables up to date. Other instances wait until the caller has closed the connection.
 pub(super) async fn run(connection: &mut MySqlConnection) -> Result<(), StoreError> {
-    lock(connection).await?;
+    wait_for_migration_lock(connection).await?;
     // Unlike the write gate, the status also detects a member that has lost its group's majority,
     // where a write would hang.
-    if with_timeout(DATABASE_TIMEOUT, ServerStatus::read(connection))
+    if with_timeout(DATABASE_RESPONSE_TIMEOUT, ServerStatus::read(connection))
         .await?
         .role
         == Role::ReadOnly
@@ -66,17 +67,18 @@ pub(super) async fn run(connection: &mut MySqlConnection) -> Result<(), StoreErr
 
 /// Takes the migration lock, waiting for as long as another session is migrating. A dead client's
 /// session keeps the lock until its statement has ended.
-async fn lock(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
-    if !try_lock(connection).await? {
+async fn wait_for_migration_lock(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
+    if !try_migration_lock(connection).await? {
         tracing::warn!("another session is migrating the database; waiting for it to finish");
-        while !try_lock(connection).await? {}
+        while !try_migration_lock(connection).await? {}
     }
     Ok(())
 }
 
-async fn try_lock(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error> {
-    let query = sqlx::query_scalar::<_, Option<i64>>(TRY_MIGRATION_LOCK).bind(LOCK_TIMEOUT_SECS);
-    match with_timeout(DATABASE_TIMEOUT, query.fetch_one(connection)).await {
+async fn try_migration_lock(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error> {
+    let query =
+        sqlx::query_scalar::<_, Option<i64>>(TRY_MIGRATION_LOCK).bind(MIGRATION_LOCK_ATTEMPT_SECS);
+    match with_timeout(DATABASE_RESPONSE_TIMEOUT, query.fetch_one(connection)).await {
         Err(error) if rejects_named_locks(&error) => {
             tracing::warn!(
                 "the database server does not support named locks; make sure that only one \
@@ -93,7 +95,7 @@ async fn apply_all(connection: &mut MySqlConnection) -> Result<(), MigrateError>
     connection
         .ensure_migrations_table("_sqlx_migrations")
         .await?;
-    for migration in migrations::MYSQL.migrations.as_ref() {
+    for migration in migrations::MYSQL_MIGRATOR.migrations.as_ref() {
         let find = sqlx::query_as::<_, (bool, Vec<u8>)>(SELECT_MIGRATION).bind(migration.version);
         match find.fetch_optional(&mut *connection).await? {
             Some((_, checksum)) if checksum != *migration.checksum => {
@@ -114,7 +116,7 @@ async fn apply_new(
     migration: &Migration,
 ) -> Result<(), sqlx::Error> {
     let (version, name) = (migration.version, &*migration.description);
-    connection.execute(WRITE_GATE).await?;
+    connection.execute(FAIL_IF_READ_ONLY).await?;
     tracing::info!(version, name, "migrating the database");
     let row = sqlx::query(INSERT_UNFINISHED_MIGRATION)
         .bind(version)
@@ -146,7 +148,7 @@ async fn resume_interrupted(
     migration: &Migration,
 ) -> Result<(), sqlx::Error> {
     let (version, name) = (migration.version, &*migration.description);
-    connection.execute(WRITE_GATE).await?;
+    connection.execute(FAIL_IF_READ_ONLY).await?;
     tracing::info!(version, name, "finishing an interrupted migration");
     let started = Instant::now();
     match execute_migration(connection, migration).await {

@@ -10,12 +10,12 @@ use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlPool, MySqlPoolOpti
 use tokio_util::sync::CancellationToken;
 
 use super::connect::{
-    AccessMode, CONNECT_TIMEOUT, PoolPurpose, SessionSetup, with_current_certificates,
+    AccessMode, CONNECT_OR_ACQUIRE_TIMEOUT, PoolPurpose, SessionSetup, with_current_certificates,
 };
 use super::status::ServerStatus;
 use crate::store::db::commits::DataLossSignal;
 use crate::store::db::url::host_label;
-use crate::store::db::{DATABASE_TIMEOUT, PING_TIMEOUT, with_timeout};
+use crate::store::db::{DATABASE_RESPONSE_TIMEOUT, PING_TIMEOUT, with_timeout};
 use crate::store::{Access, StoreError};
 
 /// A connection that was used this recently is handed out without a ping. If it turns out to be
@@ -35,7 +35,7 @@ pub(super) struct HostPools {
 #[derive(Debug, Clone)]
 pub(in crate::store) struct Connections {
     pub(super) pool: MySqlPool,
-    pub(in crate::store::db) last_rejection: LastRejection,
+    pub(in crate::store::db) last_rejection: LastServerRejection,
     setup: SessionSetup,
     abandoned: CancellationToken,
 }
@@ -48,7 +48,7 @@ impl HostPools {
         mode: AccessMode,
         data_loss: &DataLossSignal,
     ) -> Self {
-        let last_rejection = LastRejection::default();
+        let last_rejection = LastServerRejection::default();
         let abandoned = CancellationToken::new();
         let [transactions, reads] = PoolPurpose::ALL.map(|purpose| {
             let setup = SessionSetup {
@@ -68,7 +68,7 @@ impl HostPools {
         Self {
             transactions,
             reads,
-            identity: status.identity(options.get_database().unwrap_or_default()),
+            identity: status.database_identity(options.get_database().unwrap_or_default()),
         }
     }
 
@@ -80,18 +80,18 @@ impl HostPools {
     }
 
     /// Makes future connections use these options, and reread the certificate files.
-    pub(super) fn connect_with(&self, options: &MySqlConnectOptions) {
+    pub(super) fn set_options_for_new_connections(&self, options: &MySqlConnectOptions) {
         let options = with_current_certificates(options);
         self.reads.pool.set_connect_options(options.clone());
         self.transactions.pool.set_connect_options(options);
     }
 
     pub(super) fn reload_certificates(&self) {
-        self.connect_with(&self.reads.pool.connect_options());
+        self.set_options_for_new_connections(&self.reads.pool.connect_options());
     }
 
     /// Fails the statements that wait for this host, and all later ones.
-    pub(super) fn abandon(&self) {
+    pub(super) fn fail_all_statements(&self) {
         self.transactions.abandoned.cancel();
     }
 
@@ -99,7 +99,7 @@ impl HostPools {
     pub(super) async fn close(self) {
         let closed =
             async { tokio::join!(self.transactions.pool.close(), self.reads.pool.close()) };
-        let _ = tokio::time::timeout(DATABASE_TIMEOUT, closed).await;
+        let _ = tokio::time::timeout(DATABASE_RESPONSE_TIMEOUT, closed).await;
     }
 }
 
@@ -122,7 +122,9 @@ impl Connections {
 
     /// Resolves when the instance abandons this host, and returns the error for statements still in
     /// flight.
-    pub(in crate::store::db) fn abandoned(&self) -> impl Future<Output = StoreError> + use<> {
+    pub(in crate::store::db) fn wait_until_abandoned(
+        &self,
+    ) -> impl Future<Output = StoreError> + use<> {
         let abandoned = self.abandoned.clone();
         async move {
             abandoned.cancelled().await;
@@ -137,7 +139,7 @@ impl Connections {
 struct LastEventTime(Arc<Mutex<Option<Instant>>>);
 
 impl LastEventTime {
-    fn set(&self) {
+    fn set_to_now(&self) {
         *self.0.lock() = Some(Instant::now());
     }
 
@@ -152,20 +154,20 @@ impl LastEventTime {
 /// After a failover, the old server may turn read-only but keep its connections open, while new
 /// connections reach the new server. So connections opened before the rejection are not reused.
 #[derive(Debug, Clone, Default)]
-pub(in crate::store::db) struct LastRejection(LastEventTime);
+pub(in crate::store::db) struct LastServerRejection(LastEventTime);
 
-impl LastRejection {
+impl LastServerRejection {
     /// Each connection is replaced at most once a second, even if there is no other server.
-    const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(1);
+    const MIN_CONNECTION_REPLACEMENT_INTERVAL: Duration = Duration::from_secs(1);
 
-    pub(in crate::store::db) fn note(&self, error: &StoreError) {
+    pub(in crate::store::db) fn note_if_rejection(&self, error: &StoreError) {
         let is_rejection = match error {
             StoreError::ReadOnly(_) => true,
             StoreError::Unavailable(source) => source.as_database_error().is_some(),
             _ => false,
         };
-        if is_rejection && !self.0.is_within(Self::REPLACEMENT_INTERVAL) {
-            self.0.set();
+        if is_rejection && !self.0.is_within(Self::MIN_CONNECTION_REPLACEMENT_INTERVAL) {
+            self.0.set_to_now();
         }
     }
 }
@@ -173,21 +175,21 @@ impl LastRejection {
 pub(super) fn new_pool(
     options: &MySqlConnectOptions,
     setup: SessionSetup,
-    LastRejection(last_rejection): LastRejection,
+    LastServerRejection(last_rejection): LastServerRejection,
 ) -> MySqlPool {
-    let wait_timeout = setup.wait_timeout();
+    let wait_timeout = setup.idle_session_timeout();
     let last_release = LastEventTime::default();
     let last_failed_ping = LastEventTime::default();
     MySqlPoolOptions::new()
         .max_connections(setup.purpose.pool_size(setup.access))
-        .acquire_timeout(CONNECT_TIMEOUT)
+        .acquire_timeout(CONNECT_OR_ACQUIRE_TIMEOUT)
         // Close idle connections before the server's `wait_timeout` does.
         .idle_timeout(wait_timeout / 2)
         .test_before_acquire(false)
         .after_release({
             let last_release = last_release.clone();
             move |_, _| {
-                last_release.set();
+                last_release.set_to_now();
                 Box::pin(async { Ok(true) })
             }
         })
@@ -206,13 +208,13 @@ pub(super) fn new_pool(
                     && (is_trusted
                         || with_timeout(PING_TIMEOUT, connection.ping())
                             .await
-                            .inspect_err(|_| last_failed_ping.set())
+                            .inspect_err(|_| last_failed_ping.set_to_now())
                             .is_ok()))
             })
         })
         .after_connect(move |connection, _| {
             let setup = setup.clone();
-            Box::pin(async move { setup.prepare(connection).await })
+            Box::pin(async move { setup.set_session_variables(connection).await })
         })
         .connect_lazy_with(with_current_certificates(options))
 }

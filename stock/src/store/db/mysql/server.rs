@@ -4,10 +4,10 @@ use sqlx::mysql::MySqlPool;
 use sqlx::{Connection as _, Row as _};
 
 use crate::store::StoreError;
-use crate::store::db::{DATABASE_TIMEOUT, with_timeout};
+use crate::store::db::{DATABASE_RESPONSE_TIMEOUT, with_timeout};
 
 /// The oldest servers that can skip locked rows and unpack JSON, as named in error messages.
-const SUPPORTED_VERSIONS: &str = "MySQL 8.0.13 or MariaDB 10.6, or later";
+const SUPPORTED_VERSIONS_TEXT: &str = "MySQL 8.0.13 or MariaDB 10.6, or later";
 const MIN_MYSQL_VERSION: (u32, u32, u32) = (8, 0, 13);
 const MIN_MARIADB_VERSION: (u32, u32, u32) = (10, 6, 0);
 
@@ -29,7 +29,7 @@ pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
     }
     let is_other_product = found.contains("TiDB") || found.contains("Vitess");
     let found = found.chars().take(60).collect();
-    let needed = SUPPORTED_VERSIONS;
+    let needed = SUPPORTED_VERSIONS_TEXT;
     if is_other_product {
         return Err(StoreError::Unsupported { found, needed });
     }
@@ -67,7 +67,7 @@ pub(in crate::store) async fn durability_warnings(
     // its return.
     let mut connection = pool.acquire().await?.detach();
     let row = with_timeout(
-        DATABASE_TIMEOUT,
+        DATABASE_RESPONSE_TIMEOUT,
         sqlx::query(SELECT_DURABILITY_SETTINGS).fetch_one(&mut connection),
     )
     .await?;

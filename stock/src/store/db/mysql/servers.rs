@@ -8,7 +8,7 @@ use testkit::{Proxy, SqlDatabase, eventually};
 use tokio::time::{sleep, sleep_until};
 
 use super::connect::SessionSetup;
-use super::pool::{LastRejection, MAX_IDLE_WITHOUT_PING};
+use super::pool::{LastServerRejection, MAX_IDLE_WITHOUT_PING};
 use super::*;
 use crate::domain::operation::{Quantity, StockKey};
 use crate::store::{DatabaseUrl, Writers};
@@ -19,7 +19,7 @@ fn writers(url: &MySqlUrl, access: Access) -> MySqlPool {
         purpose: PoolPurpose::Transactions,
         ..SessionSetup::default()
     };
-    pool::new_pool(&url.options, setup, LastRejection::default())
+    pool::new_pool(&url.options, setup, LastServerRejection::default())
 }
 
 /// Other instances rely on these settings too: how long a stopped process keeps its rows, and how
@@ -155,9 +155,9 @@ async fn a_commit_with_a_log_entry_is_tracked_and_makes_a_trial_commit_unnecessa
     let url = database.url().parse().unwrap();
     let store = crate::store::open(&url).await.unwrap();
     store.migrate().await.unwrap();
-    let commits = store.transactions.commits();
+    let commits = store.transactions.commit_tracker();
     store.begin().await.unwrap().commit().await.unwrap();
-    assert!(commits.needs_trial() && commits.take_recent().is_empty());
+    assert!(commits.needs_trial_commit() && commits.take_recent().is_empty());
 
     let key = StockKey::new(1, 0).unwrap();
     let created = store.create(key.variant_id, key, Quantity::new(5).unwrap());
@@ -166,5 +166,5 @@ async fn a_commit_with_a_log_entry_is_tracked_and_makes_a_trial_commit_unnecessa
     let logged = logged.await.unwrap().remove(0).remove(0).unwrap();
     let remembered = commits.take_recent().pop_back().unwrap();
     assert_eq!(remembered.request_id.as_str(), logged);
-    assert!(!commits.needs_trial());
+    assert!(!commits.needs_trial_commit());
 }

@@ -14,7 +14,7 @@ use super::topology::parse_variables;
 /// `SIGNAL` needs a stored program to be conditional, so the statement overflows the largest
 /// integer instead, and `StoreError` recognizes that error. The variable is a number or a word,
 /// depending on the version.
-pub(in crate::store) const WRITE_GATE: &str =
+pub(in crate::store) const FAIL_IF_READ_ONLY: &str =
     "SELECT ~0 + (CONCAT(@@read_only) NOT IN ('0', 'OFF'))";
 
 /// Each server has only some of these variables. Unlike `SELECT`, `SHOW` does not wait for other
@@ -72,7 +72,7 @@ impl ServerStatus {
             && (state == Some("Synced") || is_donor);
         let is_read_only = is_on("read_only")
             || is_on("innodb_read_only")
-            || group.is_some() && lacks_majority(connection).await?;
+            || group.is_some() && lacks_replication_group_majority(connection).await?;
         let role = if is_galera && !is_in_service {
             Role::NotSynced
         } else if is_read_only {
@@ -91,7 +91,7 @@ impl ServerStatus {
     }
 
     /// Identifies a database by its server or cluster, regardless of the address used to reach it.
-    pub(super) fn identity(&self, database: &str) -> String {
+    pub(super) fn database_identity(&self, database: &str) -> String {
         format!("{}/{database}", self.group.as_ref().unwrap_or(&self.name))
     }
 }
@@ -113,7 +113,9 @@ pub(super) fn server_name(variables: &HashMap<String, String>) -> String {
 
 /// Whether a member is outside of its group, or cut off from most of it. Returns false if the
 /// database user is not allowed to list the members.
-async fn lacks_majority(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error> {
+async fn lacks_replication_group_majority(
+    connection: &mut MySqlConnection,
+) -> Result<bool, sqlx::Error> {
     let members = match connection.fetch_all(SELECT_GROUP_MEMBER_STATES).await {
         Err(sqlx::Error::Database(_)) => return Ok(false),
         members => members?,

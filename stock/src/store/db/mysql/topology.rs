@@ -33,7 +33,7 @@ impl Topology {
     }
 
     /// Each reason why the server is not supported, and what to do.
-    pub(super) fn warnings(&self) -> Vec<&'static str> {
+    pub(super) fn unsupported_setup_warnings(&self) -> Vec<&'static str> {
         let says = |word| self.version.contains(word) || self.comment.contains(word);
         let is = |name, value| self.variables.get(name).is_some_and(|found| found == value);
         let cases = [
@@ -97,7 +97,7 @@ mod tests {
             comment: comment.into(),
             variables: variables.collect(),
         };
-        topology.warnings().join("\n")
+        topology.unsupported_setup_warnings().join("\n")
     }
 
     #[test]

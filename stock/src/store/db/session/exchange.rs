@@ -11,7 +11,7 @@ use crate::store::conflict::ConflictCause;
 use crate::store::db::literals::inline_values;
 use crate::store::db::row::Row;
 use crate::store::db::statement::{Statement, Value};
-use crate::store::db::{DATABASE_TIMEOUT, with_timeout};
+use crate::store::db::{DATABASE_RESPONSE_TIMEOUT, with_timeout};
 
 /// Statements are combined into one round trip up to this size, which every server accepts.
 const MAX_ROUND_TRIP_BYTES: usize = 1 << 20;
@@ -56,7 +56,7 @@ pub(super) async fn send_inlined(
         // Check the counts of written rows before returning an error from the server. Too few rows
         // mean that another transaction has changed a row since it was read. Report that conflict,
         // because it may be the reason why a later statement failed.
-        check_written(statements, responses.get(skipped..).unwrap_or_default())?;
+        check_written_row_counts(statements, responses.get(skipped..).unwrap_or_default())?;
         received?;
     }
     Ok(responses
@@ -90,7 +90,7 @@ pub(super) async fn send_prepared_sqlite(
             .fetch_many(bind_values(sql.sqlite, values))
             .map_ok(|result| result.map_either(|done| done.rows_affected(), Row::Sqlite));
         receive_responses(Box::pin(results), &mut responses).await?;
-        check_written(statements, &responses)?;
+        check_written_row_counts(statements, &responses)?;
     }
     Ok(responses)
 }
@@ -106,7 +106,7 @@ async fn receive_responses(
     mut results: ResultStream<'_>,
     responses: &mut Vec<Response>,
 ) -> Result<(), sqlx::Error> {
-    with_timeout(DATABASE_TIMEOUT, async {
+    with_timeout(DATABASE_RESPONSE_TIMEOUT, async {
         let mut rows = Vec::new();
         while let Some(result) = results.try_next().await? {
             match result {
@@ -122,7 +122,10 @@ async fn receive_responses(
     .await
 }
 
-fn check_written(statements: &[Statement<'_>], responses: &[Response]) -> Result<(), StoreError> {
+fn check_written_row_counts(
+    statements: &[Statement<'_>],
+    responses: &[Response],
+) -> Result<(), StoreError> {
     for (statement, response) in statements.iter().zip(responses) {
         if statement
             .must_write

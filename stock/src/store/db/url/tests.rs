@@ -112,7 +112,7 @@ fn each_host_in_a_multi_host_database_url_has_its_own_port() {
     let Ok(DatabaseUrl::MySql(url)) = text.parse() else {
         panic!("it was refused");
     };
-    let hosts = url.hosts();
+    let hosts = url.connect_options_per_host();
     let hosts = hosts.iter().map(|it| (it.get_host(), it.get_port()));
     let expected = [("db1", 3305), ("db2", 3306), ("[::1]", 3307)];
     assert_eq!(hosts.collect::<Vec<_>>(), expected);

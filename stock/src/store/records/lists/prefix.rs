@@ -22,7 +22,7 @@ const SELECT_SKUS_IN_RANGE: Sql = Sql {
 
 /// A search by the start of the SKU.
 #[derive(Debug)]
-pub(crate) struct PrefixSearch<'a> {
+pub(crate) struct SkuPrefixSearch<'a> {
     pub(crate) prefix: &'a str,
     /// `None` for all warehouses.
     pub(crate) warehouse_id: Option<Id>,
@@ -37,7 +37,7 @@ struct ListPosition {
     warehouse_id: Id,
 }
 
-impl PrefixSearch<'_> {
+impl SkuPrefixSearch<'_> {
     /// Returns the record's position in the list, or `None` if its SKU does not match. If the list
     /// is limited to one warehouse, any record of a SKU gets the position of that SKU's record in
     /// that warehouse.
@@ -74,16 +74,16 @@ impl PrefixSearch<'_> {
 
 impl Store {
     /// Returns a page of records, or `None` if the cursor's record does not match the search.
-    pub(crate) async fn search_by_prefix(
+    pub(crate) async fn search_by_sku_prefix(
         &self,
-        search: &PrefixSearch<'_>,
+        search: &SkuPrefixSearch<'_>,
         cursor: Option<u64>,
         size: PageSize,
     ) -> Result<Option<Page<WithSku<StockRecord>>>, StoreError> {
         let Some(number @ 1..) = cursor else {
             return self.page_after(search, None, size).await.map(Some);
         };
-        let last = self.find(
+        let last = self.query_rows(
             Statement::new(&SELECT_RECORD_BY_ID, [number.into()]),
             parse_record_with_sku,
         );
@@ -99,7 +99,7 @@ impl Store {
 
     async fn page_after(
         &self,
-        search: &PrefixSearch<'_>,
+        search: &SkuPrefixSearch<'_>,
         mut after: Option<ListPosition>,
         size: PageSize,
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
@@ -107,9 +107,11 @@ impl Store {
         let mut found = Vec::new();
         loop {
             let statement = search.select_skus_from(after.as_ref()).bind(window as u64);
-            let mut bindings = self.find(statement, skus::parse_binding).await?;
+            let mut bindings = self.query_rows(statement, skus::parse_binding).await?;
             let variant_ids: Vec<_> = bindings.iter().map(|binding| binding.variant_id).collect();
-            let mut records = self.records_of(&variant_ids, search.warehouse_id).await?;
+            let mut records = self
+                .records_of_variants_with_skus(&variant_ids, search.warehouse_id)
+                .await?;
             records.retain(|record| search.position_of(record) > after);
             records.sort_by_cached_key(|record| search.position_of(record));
             found.extend(records);
@@ -118,7 +120,9 @@ impl Store {
                 return Ok(Page::new(found, size, record_id));
             };
             if Instant::now() >= search.until {
-                let of_last = self.records_of(&[last.variant_id], None).await?;
+                let of_last = self
+                    .records_of_variants_with_skus(&[last.variant_id], None)
+                    .await?;
                 let next = of_last
                     .iter()
                     .max_by_key(|record| record.item.key)
@@ -132,13 +136,13 @@ impl Store {
         }
     }
 
-    async fn records_of(
+    async fn records_of_variants_with_skus(
         &self,
         variant_ids: &[Id],
         warehouse_id: Option<Id>,
     ) -> Result<Vec<WithSku<StockRecord>>, StoreError> {
         let all = select_by_variants(variant_ids, warehouse_id).bind(0_u64);
-        self.find(all.bind(MAX_INTEGER), parse_record_with_sku)
+        self.query_rows(all.bind(MAX_INTEGER), parse_record_with_sku)
             .await
     }
 }

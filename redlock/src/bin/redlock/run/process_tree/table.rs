@@ -28,12 +28,12 @@ pub(super) enum ProcessState {
 
 /// Where the process list comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ProcessSource {
+pub(super) enum ProcessListSource {
     Proc,
     Ps,
 }
 
-impl ProcessSource {
+impl ProcessListSource {
     /// Returns the source that works on this system, if any.
     pub(super) fn detect() -> Option<Self> {
         // Use `/proc` only if it shows our own pid. A `/proc` from another PID namespace lists
@@ -46,9 +46,9 @@ impl ProcessSource {
 
     pub(super) fn processes(self) -> Option<Vec<Process>> {
         match self {
-            Self::Proc => read_proc(),
+            Self::Proc => list_from_procfs(),
             // Fall back to `/bin/ps`, because the job's `PATH` may lack the system directories.
-            Self::Ps => run_ps("ps").or_else(|| run_ps("/bin/ps")),
+            Self::Ps => list_with_ps("ps").or_else(|| list_with_ps("/bin/ps")),
         }
     }
 
@@ -63,7 +63,7 @@ impl ProcessSource {
     }
 }
 
-fn read_proc() -> Option<Vec<Process>> {
+fn list_from_procfs() -> Option<Vec<Process>> {
     let entries = fs::read_dir("/proc").ok()?;
     let processes = entries
         .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
@@ -87,7 +87,7 @@ fn parse_stat(stat: &str) -> Option<Process> {
     parse_fields(std::iter::once(pid).chain(fields).chain([name]))
 }
 
-fn run_ps(program: &str) -> Option<Vec<Process>> {
+fn list_with_ps(program: &str) -> Option<Vec<Process>> {
     let ps = Command::new(program)
         .args(["-A", "-o", "pid=", "-o", "stat="])
         .args(["-o", "ppid=", "-o", "pgid=", "-o", "comm="])

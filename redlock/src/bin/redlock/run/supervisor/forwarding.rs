@@ -25,7 +25,7 @@ impl SignalForwarding {
     }
 
     /// Records a signal that is meant for `reach`, and returns which processes should get it now.
-    pub(super) fn route(&mut self, signal: Signal, reach: Reach) -> Reach {
+    pub(super) fn record_and_choose_reach(&mut self, signal: Signal, reach: Reach) -> Reach {
         if !self.has_forwarded(signal) {
             self.forwarded.push(signal);
         }
@@ -71,7 +71,7 @@ impl SignalForwarding {
 
     /// Returns how `redlock` itself should exit. If a signal that it forwarded killed the command,
     /// it dies from the same signal, because a calling shell would otherwise carry on after Ctrl-C.
-    pub(super) fn own_exit(&self, exit: Exit) -> Exit {
+    pub(super) fn exit_for_redlock(&self, exit: Exit) -> Exit {
         let has_ended_it = |signal: &Signal| exit == Exit::Signal(*signal as i32);
         if self.forwarded.iter().any(has_ended_it) {
             exit

@@ -9,7 +9,7 @@ use crate::run::watchdog::HEARTBEAT_INTERVAL;
 /// The default of `--grace`.
 const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(3);
 /// The time reserved for finding and killing a job's processes.
-const KILL_MARGIN: Duration = Duration::from_millis(50);
+const TIME_RESERVED_FOR_KILL: Duration = Duration::from_millis(50);
 
 /// The time limits of a job. SIGKILL follows `grace` after SIGTERM, or when the lease's validity
 /// runs out if that is sooner. Only after a sudden loss does a job get the whole grace period
@@ -33,7 +33,7 @@ impl JobTiming {
     }
 
     /// Returns a warning if the grace period does not fit into a lease that cannot be renewed.
-    pub(crate) fn grace_warning(self, max_ttl: Duration) -> Option<String> {
+    pub(crate) fn grace_too_long_warning(self, max_ttl: Duration) -> Option<String> {
         (self.grace > self.ttl / 2).then(|| {
             format!(
                 "--grace: {} is more than half of the --ttl, so the command gets only {} if the \
@@ -47,22 +47,22 @@ impl JobTiming {
 
     /// Returns the remaining validity at which the job gets SIGTERM. As long as renewals succeed,
     /// the validity stays above half the ttl.
-    pub(super) fn sigterm_lead_time(self) -> Duration {
+    pub(super) fn validity_left_at_sigterm(self) -> Duration {
         self.grace
-            .saturating_add(self.kill_margin())
+            .saturating_add(self.time_reserved_for_kill())
             .min(self.ttl / 2)
     }
 
     /// Returns how much of `validity` the job may use, leaving enough time to kill it before the
     /// lease expires.
     pub(super) fn usable_validity(self, validity: Duration) -> Duration {
-        validity.saturating_sub(self.kill_margin())
+        validity.saturating_sub(self.time_reserved_for_kill())
     }
 
     /// Returns how long the remaining processes may run after a signal has killed the command,
     /// before they get SIGTERM. Most of them are already exiting because of the same signal, and
     /// `--grace 0` must not cut that short.
-    pub(super) fn linger_time(self) -> Duration {
+    pub(super) fn leftover_process_sigterm_delay(self) -> Duration {
         self.grace.max(DEFAULT_GRACE_PERIOD)
     }
 
@@ -76,8 +76,8 @@ impl JobTiming {
         HEARTBEAT_INTERVAL.min(self.ttl / 8)
     }
 
-    fn kill_margin(self) -> Duration {
-        KILL_MARGIN.min(self.ttl / 20)
+    fn time_reserved_for_kill(self) -> Duration {
+        TIME_RESERVED_FOR_KILL.min(self.ttl / 20)
     }
 }
 
@@ -97,18 +97,18 @@ mod tests {
     fn a_job_gets_its_full_grace_period_before_sigkill_if_the_ttl_allows_it() {
         for timing in [timing(10, 3), timing(1, 0)] {
             assert_eq!(
-                timing.usable_validity(timing.sigterm_lead_time()),
+                timing.usable_validity(timing.validity_left_at_sigterm()),
                 timing.grace
             );
-            assert_eq!(timing.grace_warning(timing.ttl), None);
+            assert_eq!(timing.grace_too_long_warning(timing.ttl), None);
         }
     }
 
     #[test]
     fn a_job_gets_sigterm_at_most_half_a_ttl_before_its_lock_expires() {
         for timing in [timing(4, 3), timing(4, u64::MAX)] {
-            assert_eq!(timing.sigterm_lead_time(), Duration::from_secs(2));
-            assert!(timing.grace_warning(timing.ttl).is_some());
+            assert_eq!(timing.validity_left_at_sigterm(), Duration::from_secs(2));
+            assert!(timing.grace_too_long_warning(timing.ttl).is_some());
         }
     }
 }

@@ -72,13 +72,13 @@ impl Watchdog {
     }
 
     /// Returns the command's pid, once it has started.
-    pub(crate) fn command(&self) -> Option<Pid> {
+    pub(crate) fn command_pid(&self) -> Option<Pid> {
         self.command
     }
 
     /// Whether the command may have run. If the watchdog died, it may have started the command
     /// without reporting it.
-    pub(crate) fn may_have_started(&self) -> bool {
+    pub(crate) fn command_may_have_started(&self) -> bool {
         self.command.is_some() || self.has_died
     }
 
@@ -86,7 +86,7 @@ impl Watchdog {
         self.link.send(&order).await;
     }
 
-    pub(crate) async fn signal(&mut self, signal: Signal, reach: Reach) {
+    pub(crate) async fn signal_job(&mut self, signal: Signal, reach: Reach) {
         self.send_order(Order::Signal(signal as i32, reach)).await;
     }
 
@@ -122,7 +122,10 @@ impl Watchdog {
             None => {
                 self.has_died = true;
                 let cause = "its watchdog process died";
-                Err(FatalError::system("the command was killed", &cause))
+                Err(FatalError::system_call_failed(
+                    "the command was killed",
+                    &cause,
+                ))
             }
         }
     }

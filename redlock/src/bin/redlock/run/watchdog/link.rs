@@ -112,7 +112,7 @@ impl<Sent: Serialize, Received: DeserializeOwned> Link<Sent, Received> {
     }
 
     /// Whether another message has arrived together with the last one.
-    pub(super) fn has_more(&mut self) -> bool {
+    pub(super) fn has_buffered_message(&mut self) -> bool {
         self.lines.get_ref().buffer().contains(&b'\n')
     }
 }

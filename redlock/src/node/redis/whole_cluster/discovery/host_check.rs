@@ -23,14 +23,14 @@ use crate::node::redis::whole_cluster::identity::{self, ClusterIdentity};
 /// How long to wait after an answer from another cluster before checking the hosts. A former
 /// primary that has just woken up or restarted looks like another cluster until it learns of the
 /// failover.
-const CHECK_DELAY: Duration = Duration::from_secs(1);
+const CHECK_DELAY_AFTER_FOREIGN_RESPONSE: Duration = Duration::from_secs(1);
 /// How often the check is repeated until all hosts pass.
-const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a check waits for a host that is silent, if no other host belongs to another cluster.
-const HOST_TIMEOUT: Duration = Duration::from_secs(4);
+const SILENT_HOST_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long to wait before concluding that the client is staying with its cluster. Moving to
 /// another cluster takes about a second.
-const MOVE_TIMEOUT: Duration = Duration::from_secs(2);
+const CLUSTER_SWITCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A task that checks the URL's hosts whenever a server turns out not to match `identity`. It ends
 /// when this value is dropped.
@@ -52,9 +52,9 @@ impl HostCheck {
         let checking = async move {
             loop {
                 watched.wait_for_foreign_response().await;
-                sleep(CHECK_DELAY).await;
+                sleep(CHECK_DELAY_AFTER_FOREIGN_RESPONSE).await;
                 loop {
-                    let snapshot = Arc::new(watched.snapshot());
+                    let snapshot = Arc::new(watched.detached_copy());
                     let finding =
                         check_hosts(Hosts::new(&seeds, Arc::clone(&dialer), snapshot)).await;
                     warnings.set_foreign_host(match &finding {
@@ -64,7 +64,7 @@ impl HostCheck {
                     if matches!(finding, HostCheckResult::AllPass) {
                         break;
                     }
-                    sleep(CHECK_INTERVAL).await;
+                    sleep(RECHECK_INTERVAL).await;
                 }
             }
         };
@@ -95,10 +95,14 @@ enum HostCheckResult {
 }
 
 async fn check_hosts(hosts: Hosts) -> HostCheckResult {
-    let found = timeout(HOST_TIMEOUT, ask_all(hosts.seeds())).await;
+    let found = timeout(
+        SILENT_HOST_TIMEOUT,
+        ask_seeds_until_one_is_foreign(hosts.seeds()),
+    )
+    .await;
     let finding = found.unwrap_or(HostCheckResult::Unclear);
     if matches!(finding, HostCheckResult::ForeignHost(_)) {
-        let known = timeout(MOVE_TIMEOUT, find_known_server(&hosts)).await;
+        let known = timeout(CLUSTER_SWITCH_TIMEOUT, find_known_server(&hosts)).await;
         if matches!(known, Ok(None)) {
             return HostCheckResult::Unclear;
         }
@@ -107,14 +111,14 @@ async fn check_hosts(hosts: Hosts) -> HostCheckResult {
 }
 
 /// Asks all `seeds` for their slots, until one turns out to belong to another cluster.
-async fn ask_all(seeds: &[Arc<Host>]) -> HostCheckResult {
+async fn ask_seeds_until_one_is_foreign(seeds: &[Arc<Host>]) -> HostCheckResult {
     let ask = |number: usize| async move { (number, seeds[number].fetch_slots().await) };
     let mut asking: FuturesUnordered<_> = (0..seeds.len()).map(ask).collect();
     let mut finding = HostCheckResult::AllPass;
     while let Some((number, response)) = asking.next().await {
         match response {
             Ok(_) => {}
-            Err(error) if identity::is_foreign(&error) => {
+            Err(error) if identity::is_foreign_cluster_error(&error) => {
                 return HostCheckResult::ForeignHost(seeds[number].address());
             }
             Err(_) => finding = HostCheckResult::Unclear,

@@ -13,9 +13,9 @@ use super::Connector;
 async fn a_broken_redis_connection_is_closed_before_its_replacement_is_used() {
     let redis = RedisServer::start().await.unwrap();
     let connector = Connector::new(redis.url().into_connection_info().unwrap(), None);
-    let mut old = connector.get().await.unwrap();
-    old.report_error(&lost());
-    let new = connector.get().await.unwrap();
+    let mut old = connector.get_or_connect().await.unwrap();
+    old.mark_broken_if_needed(&lost());
+    let new = connector.get_or_connect().await.unwrap();
     assert_eq!(new.run_id, old.run_id);
     assert_ne!(new.client_id, old.client_id);
     redis::cmd("SET")
@@ -26,8 +26,11 @@ async fn a_broken_redis_connection_is_closed_before_its_replacement_is_used() {
         .unwrap_err();
     assert!(redis.keys("late").await.is_empty());
     // Let a second caller report the old connection as broken. The new connection must stay in use.
-    old.report_error(&lost());
-    assert_eq!(connector.get().await.unwrap().client_id, new.client_id);
+    old.mark_broken_if_needed(&lost());
+    assert_eq!(
+        connector.get_or_connect().await.unwrap().client_id,
+        new.client_id
+    );
 }
 
 /// The client notices the end of a server before it sends anything. That tells a rejection from an
@@ -36,10 +39,16 @@ async fn a_broken_redis_connection_is_closed_before_its_replacement_is_used() {
 async fn a_connection_to_a_killed_redis_server_is_not_reused() {
     let redis = RedisServer::start().await.unwrap();
     let connector = Connector::new(redis.url().into_connection_info().unwrap(), None);
-    let old = connector.get().await.unwrap();
+    let old = connector.get_or_connect().await.unwrap();
     redis.kill().await.unwrap();
     eventually(async || old.link.end.is_cancelled()).await;
-    assert!(connector.get().await.unwrap_err().is_connection_refusal());
+    assert!(
+        connector
+            .get_or_connect()
+            .await
+            .unwrap_err()
+            .is_connection_refusal()
+    );
 }
 
 /// After a failover the address may belong to another server, while old connections stay open.
@@ -47,24 +56,24 @@ async fn a_connection_to_a_killed_redis_server_is_not_reused() {
 async fn a_redis_server_demoted_to_replica_is_not_used_until_it_is_promoted() {
     let redis = RedisServer::start().await.unwrap();
     let connector = Connector::new(redis.url().into_connection_info().unwrap(), None);
-    let mut old = connector.get().await.unwrap();
+    let mut old = connector.get_or_connect().await.unwrap();
     redis
         .command(&["REPLICAOF", "127.0.0.1", "1"])
         .await
         .unwrap();
     let script = redis::Script::new("return redis.call('SET', 'a', '1')");
     let rejected: redis::RedisResult<()> = script.invoke_async(&mut old.link.commands).await;
-    old.report_error(&rejected.unwrap_err());
+    old.mark_broken_if_needed(&rejected.unwrap_err());
     assert!(
         connector
-            .get()
+            .get_or_connect()
             .await
             .unwrap_err()
             .to_string()
             .contains("it is a replica")
     );
     redis.command(&["REPLICAOF", "NO", "ONE"]).await.unwrap();
-    eventually(async || connector.get().await.is_ok()).await;
+    eventually(async || connector.get_or_connect().await.is_ok()).await;
 }
 
 fn lost() -> RedisError {

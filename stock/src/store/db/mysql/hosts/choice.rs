@@ -92,7 +92,7 @@ impl HostChooser {
             is_settled: false,
             commits: VecDeque::new(),
         };
-        chooser.choose();
+        chooser.update_choice();
         chooser
     }
 
@@ -119,11 +119,11 @@ impl HostChooser {
     }
 
     /// The log entries that the next checks must look for. None are needed without a rival.
-    pub(super) fn wanted_entries(&self) -> Vec<EntryId> {
+    pub(super) fn entries_to_look_for(&self) -> Vec<EntryId> {
         if self.hosts.iter().all(|host| host.rivals.is_empty()) {
             return Vec::new();
         }
-        self.seen_entries()
+        self.latest_seen_entries()
     }
 
     /// Records commits that this instance has made.
@@ -142,40 +142,40 @@ impl HostChooser {
         {
             self.hosts[host].is_former_primary = false;
         }
-        if self.is_last_writer(host) && self.is_settled && self.writer_is_up() {
-            self.confirm_writer(host);
+        if self.is_last_writer(host) && self.is_settled && self.last_writer_takes_writes() {
+            self.mark_rivals_of_confirmed_writer(host);
         }
-        self.choose();
+        self.update_choice();
     }
 
     /// The writer has confirmed that it still takes writes, so any other writable host outside its
     /// cluster is a rival. Without this confirmation, the other host could be the result of a
     /// normal failover.
-    fn confirm_writer(&mut self, writer: usize) {
+    fn mark_rivals_of_confirmed_writer(&mut self, writer: usize) {
         let origin = self.hosts[writer].writer_origin();
         for host in &mut self.hosts {
             match host.writer_origin() {
-                Some(other) if Some(&other) == origin.as_ref() => host.trust(),
+                Some(other) if Some(&other) == origin.as_ref() => host.clear_distrust(),
                 Some(_) => host.rivals = BTreeSet::from([writer]),
                 None => {}
             }
         }
         // The writer itself lacks these commits if it was restored from a backup. In that case, do
         // not require them of any other host.
-        if self.hosts[writer].is_incomplete() {
+        if self.hosts[writer].lacks_wanted_entry() {
             self.commits.clear();
         }
     }
 
-    fn choose(&mut self) {
+    fn update_choice(&mut self) {
         let writer = self.choose_writer();
         self.is_settled = matches!(writer, Some(HostChoice::Writer { .. }));
         let Some(choice) = writer.or_else(|| self.choose_reader()) else {
             return;
         };
         match &choice {
-            HostChoice::Writer { host, .. } => self.note_writer(*host),
-            HostChoice::Neither(_) => self.note_tie(),
+            HostChoice::Writer { host, .. } => self.adopt_writer_and_distrust_others(*host),
+            HostChoice::Neither(_) => self.mark_tied_hosts_as_rivals(),
             HostChoice::Reader { .. } => {}
         }
         self.choice = Some(choice);
@@ -183,7 +183,7 @@ impl HostChooser {
 
     /// Records `writer` as the chosen host, and distrusts the hosts that it was chosen over,
     /// because they will lack its changes.
-    fn note_writer(&mut self, writer: usize) {
+    fn adopt_writer_and_distrust_others(&mut self, writer: usize) {
         let Some(origin) = self.hosts[writer].writer_origin() else {
             return;
         };
@@ -200,12 +200,12 @@ impl HostChooser {
                 host.rivals = BTreeSet::from([writer]);
             }
         }
-        self.hosts[writer].trust();
+        self.hosts[writer].clear_distrust();
     }
 
     /// Marks the tied hosts, which the instance cannot choose between, as rivals of each other.
-    fn note_tie(&mut self) {
-        let tied = Vec::from_iter(self.candidates().map(|(host, _)| host));
+    fn mark_tied_hosts_as_rivals(&mut self) {
+        let tied = Vec::from_iter(self.writer_candidates().map(|(host, _)| host));
         for &host in &tied {
             let others = tied.iter().filter(|other| **other != host);
             self.hosts[host].rivals.extend(others);
@@ -215,9 +215,9 @@ impl HostChooser {
     /// Chooses among the hosts that take writes. In a Galera cluster, this picks the first synced
     /// node, or failing that the first donor. Outside Galera, the current writer is kept.
     fn choose_writer(&self) -> Option<HostChoice> {
-        let retained = self.retained_writer();
+        let retained = self.last_writer_if_preferred();
         let writers: Vec<_> = self
-            .candidates()
+            .writer_candidates()
             .filter(|(host, _)| retained.is_none_or(|writer| self.have_same_origin(writer, *host)))
             .collect();
         let (first, _) = *writers.first()?;
@@ -243,27 +243,29 @@ impl HostChooser {
 
     /// Returns the last writer if it still takes writes and has priority over the other hosts that
     /// do.
-    fn retained_writer(&self) -> Option<usize> {
+    fn last_writer_if_preferred(&self) -> Option<usize> {
         let (writer, _) = self.last_writer.as_ref()?;
-        let keeps_place = self.writer_is_up() && (self.is_settled || self.may_resume(*writer));
+        let keeps_place = self.last_writer_takes_writes()
+            && (self.is_settled || self.may_resume_despite_rivals(*writer));
         keeps_place.then_some(*writer)
     }
 
     /// Whether the last writer can be used again after an outage, although it has rivals. It cannot
     /// if other instances may have moved to a rival, or if a rival has gained changes that the
     /// writer lacks.
-    fn may_resume(&self, writer: usize) -> bool {
+    fn may_resume_despite_rivals(&self, writer: usize) -> bool {
         let this = &self.hosts[writer];
         let is_no_successor = |host: &Host| {
-            let looks_promoted = host.replication == Replication::Stopped && !host.is_incomplete();
+            let looks_promoted =
+                host.replication == Replication::Stopped && !host.lacks_wanted_entry();
             host.rivals.contains(&writer) && !looks_promoted
         };
-        let others = self.candidates().map(|(host, _)| &self.hosts[host]);
+        let others = self.writer_candidates().map(|(host, _)| &self.hosts[host]);
         let others = Vec::from_iter(others.filter(|host| !host.has_same_origin(this)));
         // A writer that replicates receives its rival's changes, so its log cannot reveal that
         // other instances are selling on the rival.
         this.replication != Replication::Running
-            && this.is_complete()
+            && this.has_all_wanted_entries()
             && !others.is_empty()
             && others.into_iter().all(is_no_successor)
     }
@@ -281,7 +283,7 @@ impl HostChooser {
             // two were never seen taking writes at the same time.
             let writer = &self.hosts[self.last_writer.as_ref()?.0];
             let has_restarted = !this.was_replica && writer.writing != WriteState::SteppedDown;
-            (has_restarted && this.follows(writer)).then_some(DistrustReason::Replicates)
+            (has_restarted && this.may_be_replica_of(writer)).then_some(DistrustReason::Replicates)
         })
     }
 
@@ -297,7 +299,9 @@ impl HostChooser {
             WriteState::SteppedDown => None,
             // The other host may have been stopped because it is outdated, but it may also be the
             // primary and merely restarting.
-            WriteState::Interrupted if host.follows(other) => Some(DistrustReason::Replicates),
+            WriteState::Interrupted if host.may_be_replica_of(other) => {
+                Some(DistrustReason::Replicates)
+            }
             WriteState::Interrupted => self.distrust_if_behind(host),
         }
     }
@@ -316,12 +320,12 @@ impl HostChooser {
     }
 
     fn distrust_if_behind(&self, host: &Host) -> Option<DistrustReason> {
-        (!host.has_entries(&self.seen_entries())).then_some(DistrustReason::MayLackChanges)
+        (!host.has_entries(&self.latest_seen_entries())).then_some(DistrustReason::MayLackChanges)
     }
 
     /// The latest changes that this instance has seen. A host that has these has the earlier ones
     /// too.
-    fn seen_entries(&self) -> Vec<EntryId> {
+    fn latest_seen_entries(&self) -> Vec<EntryId> {
         let hosts = self.hosts.iter().enumerate();
         let in_use =
             hosts.filter(|(place, host)| self.is_last_writer(*place) || host.has_new_entry);
@@ -352,7 +356,7 @@ impl HostChooser {
     }
 
     /// Whether the last writer takes writes, and is still the same server. It may have restarted.
-    fn writer_is_up(&self) -> bool {
+    fn last_writer_takes_writes(&self) -> bool {
         self.last_writer.as_ref().is_some_and(|(host, chosen)| {
             let current = self.hosts[*host].writer_origin();
             current.is_some_and(|current| current.name == chosen.name)
@@ -360,7 +364,7 @@ impl HostChooser {
     }
 
     /// The hosts that take writes, except for former primaries.
-    fn candidates(&self) -> impl Iterator<Item = (usize, &ServerStatus)> {
+    fn writer_candidates(&self) -> impl Iterator<Item = (usize, &ServerStatus)> {
         let writers = self.with_role(Role::Writer);
         writers.filter(|(host, _)| !self.hosts[*host].is_former_primary)
     }

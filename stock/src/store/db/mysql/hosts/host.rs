@@ -59,8 +59,8 @@ impl Host {
         self.responds = false;
         match check {
             CheckResult::Responded(report) => self.note_response(report, was_writer),
-            CheckResult::Failed => self.note_absence(WriteState::Possible),
-            CheckResult::Stopped => self.note_absence(WriteState::Interrupted),
+            CheckResult::Failed => self.note_no_response(WriteState::Possible),
+            CheckResult::Stopped => self.note_no_response(WriteState::Interrupted),
         }
     }
 
@@ -70,7 +70,7 @@ impl Host {
                 self.writing = WriteState::Possible;
                 self.replication = report.replication;
             }
-            Role::NotSynced => self.note_absence(WriteState::Possible),
+            Role::NotSynced => self.note_no_response(WriteState::Possible),
             Role::ReadOnly => {
                 if was_writer {
                     self.writing = WriteState::SteppedDown;
@@ -78,7 +78,7 @@ impl Host {
                     self.writing = WriteState::Interrupted;
                 }
                 self.was_replica = true;
-                self.trust();
+                self.clear_distrust();
             }
         }
         if let Some(log) = &report.log {
@@ -89,13 +89,13 @@ impl Host {
         self.responds = true;
     }
 
-    fn note_absence(&mut self, writing: WriteState) {
+    fn note_no_response(&mut self, writing: WriteState) {
         self.writing = writing;
         self.was_replica = false;
     }
 
     /// Clears every reason to suspect that the host lacks changes.
-    pub(super) fn trust(&mut self) {
+    pub(super) fn clear_distrust(&mut self) {
         self.rivals.clear();
         self.is_former_primary = false;
         self.has_new_entry = false;
@@ -122,7 +122,7 @@ impl Host {
 
     /// Whether it replicates, and `other` did not. In a ring of two both replicate, so neither
     /// follows the other.
-    pub(super) fn follows(&self, other: &Self) -> bool {
+    pub(super) fn may_be_replica_of(&self, other: &Self) -> bool {
         self.replication == Replication::Running && other.replication != Replication::Running
     }
 
@@ -134,12 +134,12 @@ impl Host {
 
     /// Whether its latest response has shown all entries that the check looked for. A host whose
     /// log could not be read is neither complete nor incomplete.
-    pub(super) fn is_complete(&self) -> bool {
+    pub(super) fn has_all_wanted_entries(&self) -> bool {
         self.log().is_some_and(|log| !log.is_incomplete)
     }
 
     /// Whether the host's latest response lacked an entry that the check looked for.
-    pub(super) fn is_incomplete(&self) -> bool {
+    pub(super) fn lacks_wanted_entry(&self) -> bool {
         self.log().is_some_and(|log| log.is_incomplete)
     }
 

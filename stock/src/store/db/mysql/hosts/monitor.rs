@@ -11,26 +11,26 @@ use super::report::HostReport;
 use crate::error_chain::chain;
 use crate::store::StoreError;
 use crate::store::db::commits::EntryId;
-use crate::store::db::mysql::backoff::{Backoff, is_permanent_rejection};
+use crate::store::db::mysql::backoff::{HostCheckBackoff, is_permanent_rejection};
 use crate::store::db::mysql::check_server;
-use crate::store::db::mysql::connect::connect;
+use crate::store::db::mysql::connect::connect_outside_pools;
 use crate::store::db::mysql::status::Role;
 use crate::store::db::url::host_label;
 use crate::store::db::with_timeout;
 
 /// The usual pause between two checks.
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+const HOST_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A host that takes longer than this to respond to a check counts as silent.
-const CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
+const HOST_CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// A host that is silent for this long counts as stopped. Until then, other instances may still use
 /// it.
-const SPLIT_BRAIN_GRACE_PERIOD: Duration = Duration::from_secs(5);
+const SILENCE_UNTIL_ASSUMED_STOPPED: Duration = Duration::from_secs(5);
 
 /// Checks one host over a dedicated connection. A server restart breaks that connection, so
 /// restarts are always noticed.
-pub(super) struct Monitor {
+pub(super) struct HostMonitor {
     pub(super) host: usize,
     /// When the host stopped responding altogether. An error counts as a response, because a host
     /// that rejects this instance may still serve others.
@@ -38,10 +38,10 @@ pub(super) struct Monitor {
     options: MySqlConnectOptions,
     connection: Option<MySqlConnection>,
     is_failing: bool,
-    backoff: Backoff,
+    backoff: HostCheckBackoff,
 }
 
-impl Monitor {
+impl HostMonitor {
     pub(super) fn new((host, options): (usize, MySqlConnectOptions)) -> Self {
         Self {
             host,
@@ -49,7 +49,7 @@ impl Monitor {
             options,
             connection: None,
             is_failing: false,
-            backoff: Backoff::new(CHECK_INTERVAL),
+            backoff: HostCheckBackoff::new(HOST_CHECK_INTERVAL),
         }
     }
 
@@ -60,7 +60,9 @@ impl Monitor {
         let mut silent_since = self.silent_since.iter();
         let check = match report {
             Ok(report) => CheckResult::Responded(report),
-            Err(_) if silent_since.any(|since| since.elapsed() >= SPLIT_BRAIN_GRACE_PERIOD) => {
+            Err(_)
+                if silent_since.any(|since| since.elapsed() >= SILENCE_UNTIL_ASSUMED_STOPPED) =>
+            {
                 CheckResult::Stopped
             }
             Err(_) => CheckResult::Failed,
@@ -81,7 +83,7 @@ impl Monitor {
         // handshake, because a host that was down can come back with a wrong certificate. Only such
         // a rejection lengthens the backoff's pause.
         if let Err(error) = &report
-            && (!self.is_failing || self.backoff.pause() > CHECK_INTERVAL)
+            && (!self.is_failing || self.backoff.pause() > HOST_CHECK_INTERVAL)
         {
             tracing::warn!(host, error = %chain(error), "a database host cannot be used");
         }
@@ -97,12 +99,16 @@ impl Monitor {
         let mut connection = if let Some(connection) = self.connection.take() {
             connection
         } else {
-            let mut connection = connect(&self.options).await?;
+            let mut connection = connect_outside_pools(&self.options).await?;
             check_server(&mut connection).await?;
             connection
         };
-        let mut report = with_timeout(CHECK_TIMEOUT, HostReport::read(&mut connection)).await?;
-        let read = timeout(CHECK_TIMEOUT, report.read_log(&mut connection, wanted));
+        let mut report = with_timeout(
+            HOST_CHECK_TIMEOUT,
+            HostReport::read_without_log(&mut connection),
+        )
+        .await?;
+        let read = timeout(HOST_CHECK_TIMEOUT, report.read_log(&mut connection, wanted));
         let Ok(read) = read.await else {
             // The host has either just frozen, or only its log is slow, as on a group's new
             // primary. Ask again to tell which.
@@ -114,9 +120,15 @@ impl Monitor {
     }
 
     async fn fetch_report_without_log(&mut self) -> Result<HostReport, StoreError> {
-        let connected = with_timeout(CHECK_TIMEOUT, async { Ok(connect(&self.options).await) });
+        let connected = with_timeout(HOST_CHECK_TIMEOUT, async {
+            Ok(connect_outside_pools(&self.options).await)
+        });
         let mut connection = connected.await??;
-        let report = with_timeout(CHECK_TIMEOUT, HostReport::read(&mut connection)).await?;
+        let report = with_timeout(
+            HOST_CHECK_TIMEOUT,
+            HostReport::read_without_log(&mut connection),
+        )
+        .await?;
         self.connection = Some(connection);
         Ok(report)
     }

@@ -12,15 +12,15 @@ use crate::timing::select_within;
 
 /// On MariaDB, counts the threads that apply replicated changes, which keep running while the
 /// primary is down. On MySQL, returns no row.
-const SHOW_MARIADB_APPLIERS: &str = "SHOW GLOBAL STATUS LIKE 'Slaves_running'";
+const SHOW_MARIADB_REPLICATION_APPLIERS: &str = "SHOW GLOBAL STATUS LIKE 'Slaves_running'";
 
 /// Finds MySQL's running replication appliers. This needs an optional grant.
-const SELECT_MYSQL_APPLIERS: &str =
+const SELECT_MYSQL_REPLICATION_APPLIERS: &str =
     "SELECT 1 FROM performance_schema.replication_applier_status WHERE SERVICE_STATE = 'ON'";
 
 /// Identifies the running server process. A UUID ends with a random number that the server picks
 /// after each start, followed by the machine's hardware address.
-const SELECT_PROCESS_IDENTITY: &str = "SELECT RIGHT(UUID(), 17)";
+const SELECT_SERVER_PROCESS_IDENTITY: &str = "SELECT RIGHT(UUID(), 17)";
 
 /// Each read of the log has a time limit, so that a host with a locked table does not count as
 /// silent.
@@ -35,7 +35,7 @@ const SELECT_RECORD_IDS: &str = concat!(select_within!(short), "id FROM product_
 #[derive(Debug, Clone)]
 pub(super) struct HostReport {
     pub(super) status: ServerStatus,
-    /// See [`SELECT_PROCESS_IDENTITY`]. `None` for a Galera node.
+    /// See [`SELECT_SERVER_PROCESS_IDENTITY`]. `None` for a Galera node.
     pub(super) process: Option<String>,
     pub(super) replication: Replication,
     /// `None` if the log was not read, or cannot be read now.
@@ -74,14 +74,16 @@ pub(super) struct LogReport {
 
 impl HostReport {
     /// Reads everything except the log.
-    pub(super) async fn read(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
+    pub(super) async fn read_without_log(
+        connection: &mut MySqlConnection,
+    ) -> Result<Self, sqlx::Error> {
         let status = ServerStatus::read(connection).await?;
         let process = if status.is_galera {
             None
         } else {
             Some(
                 connection
-                    .fetch_one(SELECT_PROCESS_IDENTITY)
+                    .fetch_one(SELECT_SERVER_PROCESS_IDENTITY)
                     .await?
                     .try_get_unchecked(0)?,
             )
@@ -132,11 +134,15 @@ async fn read_replication(
     if status.group.is_some() {
         return Ok(Replication::Stopped);
     }
-    let counts = parse_variables(&connection.fetch_all(SHOW_MARIADB_APPLIERS).await?)?;
+    let counts = parse_variables(
+        &connection
+            .fetch_all(SHOW_MARIADB_REPLICATION_APPLIERS)
+            .await?,
+    )?;
     let is_running = match counts.values().next() {
         Some(appliers) => appliers != "0",
         None => !connection
-            .fetch_all(SELECT_MYSQL_APPLIERS)
+            .fetch_all(SELECT_MYSQL_REPLICATION_APPLIERS)
             .await?
             .is_empty(),
     };
@@ -152,10 +158,10 @@ impl LogReport {
         connection: &mut MySqlConnection,
         wanted: &[EntryId],
     ) -> Result<Self, sqlx::Error> {
-        let newest = select_entries(connection, "ORDER BY id DESC LIMIT 1")
+        let newest = select_entry_ids(connection, "ORDER BY id DESC LIMIT 1")
             .await?
             .pop();
-        let found = find_entries(connection, wanted).await?;
+        let found = find_entries_until_first_missing(connection, wanted).await?;
         Ok(Self {
             newest,
             is_incomplete: found.len() < wanted.len(),
@@ -166,7 +172,7 @@ impl LogReport {
 
 /// Returns [`LogReport::found`]. The search stops at the first missing entry, because each missing
 /// entry costs an extra query.
-async fn find_entries(
+async fn find_entries_until_first_missing(
     connection: &mut MySqlConnection,
     wanted: &[EntryId],
 ) -> Result<Vec<EntryId>, sqlx::Error> {
@@ -180,7 +186,7 @@ async fn find_entries(
         )
     };
     let conditions = Vec::from_iter(wanted.iter().map(is_wanted)).join(" OR ");
-    let logged = select_entries(connection, &format!("WHERE {conditions}")).await?;
+    let logged = select_entry_ids(connection, &format!("WHERE {conditions}")).await?;
     let mut found = Vec::new();
     for entry in wanted {
         let mut logged = logged.iter();
@@ -207,7 +213,7 @@ async fn was_pruned(
     Ok(!connection.fetch_all(AssertSqlSafe(text)).await?.is_empty())
 }
 
-async fn select_entries(
+async fn select_entry_ids(
     connection: &mut MySqlConnection,
     rest: &str,
 ) -> Result<Vec<EntryId>, sqlx::Error> {

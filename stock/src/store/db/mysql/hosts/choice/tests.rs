@@ -72,7 +72,7 @@ fn assert_history_after(commit: Option<EntryId>, steps: &[(&'static str, &str)])
     chooser.note_commits(commit);
     for (hosts, expected) in steps {
         for (host, letter) in hosts.char_indices() {
-            chooser.note_check(host, check(host, letter, &chooser.wanted_entries()));
+            chooser.note_check(host, check(host, letter, &chooser.entries_to_look_for()));
         }
         let choice = match chooser.choice() {
             Some(HostChoice::Writer { host, .. }) => format!("write {host}"),

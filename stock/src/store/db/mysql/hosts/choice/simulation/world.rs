@@ -145,7 +145,7 @@ impl World {
             _ => CheckResult::Failed,
         };
         self.chooser.note_check(host, check);
-        monitor.wanted = self.chooser.wanted_entries();
+        monitor.wanted = self.chooser.entries_to_look_for();
         self.observe(host);
         if let Some(&HostChoice::Writer { host, .. }) = self.chooser.choice()
             && host != self.primary

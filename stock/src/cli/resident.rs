@@ -100,8 +100,8 @@ pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
     ))?;
     if refused > 0 {
         print_line(format_args!(
-            "{refused} accepted orders were refused by the database. Settle them with the customers, then delete the \
-             stream: redis-cli DEL product_stock:resident:refused"
+            "the database rejected {refused} accepted orders. Settle them with the customers, then \
+             delete the stream: redis-cli DEL product_stock:resident:refused"
         ))?;
     }
     print_line(

@@ -129,7 +129,7 @@ async fn order_requests_with_invalid_lines_customers_or_limits_are_rejected() {
         (
             "2/lock",
             json!({"customer": "a b", "lines": [line]}),
-            "the customer has an invalid",
+            "the customer contains an invalid",
         ),
     ] {
         let answer = send(client, route, body).await;

@@ -73,7 +73,7 @@ async fn a_failed_backup_or_restore_reports_its_cause_and_changes_nothing() {
         (["backup", "text.db"], "exists"),
         (["backup", "missing/copy.db"], "cannot write in"),
         (["restore", "missing.db"], "no file missing.db"),
-        (["restore", "empty.db"], "no tables"),
+        (["restore", "empty.db"], "no stock tables"),
         (["restore", "text.db"], "not a database"),
         (["restore", "half.db"], "malformed"),
     ] {

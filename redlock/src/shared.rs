@@ -162,8 +162,9 @@ impl Shared {
     }
 
     /// Sends a release for `claim` to every node. If `keep` is not zero, the keys expire after that
-    /// time instead of being deleted. The release is retried for `max_ttl`, or for `prolonged` if
-    /// the keys may live that much longer. Returns immediately, and does not need a runtime.
+    /// time instead of being deleted. The release is retried for `max_ttl` or `prolonged`,
+    /// whichever is longer, because `hold_at_least` may have given the keys that long to live.
+    /// Returns immediately, and does not need a runtime.
     pub(crate) fn send_release(
         &self,
         claim: &Arc<Claim>,

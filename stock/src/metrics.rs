@@ -108,7 +108,7 @@ pub(crate) struct RepositoryMetrics {
     pub(crate) stale_leases: Counter,
     pub(crate) lost_leases: Counter,
     pub(crate) isolated_rows: Counter,
-    pub(crate) recovered_commits: Counter,
+    pub(crate) settled_commits: Counter,
     pub(crate) diverged: Counter,
     pub(crate) overloaded: Counter,
 }
@@ -127,7 +127,7 @@ impl RepositoryMetrics {
             stale_leases: ended("stale"),
             lost_leases: ended("lost"),
             isolated_rows: counter!("stock_alone_total", "repository" => repository),
-            recovered_commits: counter!("stock_settled_total", "repository" => repository),
+            settled_commits: counter!("stock_settled_total", "repository" => repository),
             diverged: counter!("stock_diverged_total", "repository" => repository),
             overloaded: counter!("stock_overloaded_total", "repository" => repository),
         }

@@ -202,11 +202,11 @@ impl Lease {
 
     /// Returns a predicate that tells whether the node at a given index may be healed.
     ///
-    /// Until its restart guard ends, a restarted node may have forgotten a grant that another
-    /// client is still counting on. If we healed that node, the next renewal could rely on it, and
-    /// let the key expire on a node where this client still needs it. Healing is therefore safe
-    /// only if the quorum that has just extended the lease keeps the keys until the restart guard
-    /// ends.
+    /// A restarted node may have forgotten a grant that another client can keep counting until the
+    /// restart guard ends. If we healed that node, our next renewal could rely on it and let our
+    /// key expire on another node, which could then complete the other client's quorum. Healing is
+    /// therefore safe only if the quorum that has just extended the lease keeps the keys until the
+    /// restart guard ends.
     fn heal_safety_check(&self) -> impl Fn(usize) -> bool + Send + Sync + use<> {
         let nodes = &self.inner.nodes;
         let kept = nodes

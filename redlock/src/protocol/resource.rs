@@ -31,7 +31,7 @@ pub(crate) const SHARED_LOCK_PREFIX: &str = "redlock:shared";
 /// NOTE: `lock.lua` has its own copy of this value and of the next one.
 pub(crate) const MAX_READERS: usize = 256;
 /// The holder that a node reports when it rejects a reader because the key already lists
-/// [`MAX_READERS`] readers.
+/// [`MAX_READERS`] claims.
 pub(crate) const READERS_FULL_MARKER: &str = "redlock:shared:full";
 /// Prepended to a writer's value if it starts with [`SHARED_LOCK_PREFIX`]. No owner label can
 /// contain this character.

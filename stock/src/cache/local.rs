@@ -66,8 +66,8 @@ impl LocalLevel {
 
     /// Returns a stamp for a read or a change that starts now.
     pub(super) fn new_read_stamp(&self) -> ReadStamp {
-        // NOTE: read `resets` first, because a reset raises that counter last. A stamp with the new
-        // `resets` then has the new values of the other fields too.
+        // NOTE: read `reset_count` first, because a reset raises that counter last. A stamp with
+        // the new `reset_count` then has the new values of the other fields too.
         let reset_count = self.reset_count.load(Ordering::SeqCst);
         ReadStamp {
             reset_count,

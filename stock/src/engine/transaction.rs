@@ -183,7 +183,7 @@ impl Batch<'_, '_> {
                         .map(|job| outcome_unknown_error(job, &error))
                         .collect());
                 };
-                self.meters.recovered_commits.increment(1);
+                self.meters.settled_commits.increment(1);
                 if !was_committed {
                     return Err(ConflictCause::CommitLost.into());
                 }

@@ -111,7 +111,8 @@ fn rows_of_holds(order: &WholeOrder, holds: &[&HoldRow]) -> Vec<StockKey> {
     changes.iter().map(|change| change.key).collect()
 }
 
-/// Sets `has_holds_elsewhere` if any of an order's records is outside the default warehouse.
+/// Sets `has_holds_in_other_warehouses` if any of an order's records is outside the default
+/// warehouse.
 fn flag_holds_outside_default_warehouse<'a>(
     store: &Store,
     keys: impl IntoIterator<Item = &'a StockKey>,

@@ -61,7 +61,7 @@ const LOCK_RECORDS_MEDIUM_WAIT: SqlForOneOrSeveralKeys =
 pub(crate) enum RowLockWait {
     /// As long as the database allows, which is some seconds.
     Long,
-    /// A longer wait, for rows that were busy at the first attempt.
+    /// Longer than `Short`, for rows that were busy at the first attempt.
     Medium,
     /// The usual wait of a shared transaction.
     Short,

@@ -268,7 +268,7 @@ async fn run_job(
         }
     });
     let exit = if watchdog.command_may_have_started() {
-        wait_for_lease_on_all_nodes(&guard, signals).await;
+        wait_for_lease_to_spread(&guard, signals).await;
         let exit = result?;
         release(guard, &names, exit.status(), output).await?;
         exit
@@ -282,7 +282,7 @@ async fn run_job(
 
 /// Waits until every reachable node has stored the lock for the duration of `--at-least`. A signal
 /// ends the wait early.
-async fn wait_for_lease_on_all_nodes(guard: &Guard, signals: &mut Signals) {
+async fn wait_for_lease_to_spread(guard: &Guard, signals: &mut Signals) {
     tokio::select! {
         biased;
         () = guard.spread() => {}

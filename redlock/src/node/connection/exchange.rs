@@ -27,8 +27,8 @@ use crate::node::{LongCountersReason, Request};
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often `INFO` is sent.
 const INFO_INTERVAL: Duration = Duration::from_secs(5);
-/// The shortest time between two `INFO` requests. They are sent sooner at the end of the restart
-/// guard, because the node needs one more `INFO` before it can vote.
+/// The shortest time between two periodic `INFO` requests. They are sent sooner at the end of the
+/// restart guard, because the node needs one more `INFO` before it can vote.
 const MIN_INFO_INTERVAL: Duration = Duration::from_millis(250);
 /// How long to wait before resending a release that the node has rejected.
 const RELEASE_RETRY_DELAY: Duration = Duration::from_millis(100);

@@ -24,7 +24,9 @@ const PLAN_RELEASE: u8 = b'r';
 const PLAN_QUIET_RELEASE: u8 = b'q';
 
 /// The keys of the floor and of its timer. No counter has these names, because they lack a hash
-/// tag. NOTE: they must be in two slots, so that even a cluster of one shard rejects them.
+/// tag.
+///
+/// NOTE: they must be in two slots, so that even a cluster of one shard rejects them.
 const FLOOR_KEYS: [&str; 2] = ["redlock:fence:floor", "redlock:fence:timer"];
 
 /// What a call does with the server's floor.

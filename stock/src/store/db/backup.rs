@@ -54,7 +54,7 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
     if database.exists() {
         inherit_owner_and_mode(&copy, &database)
             .context("cannot give the restored file the database's owner and permissions")?;
-        checkpoint_wal(&database).await?;
+        leave_wal_mode(&database).await?;
     } else if let Some(folder) = database.parent() {
         // There is no old database whose owner the restored file could inherit, so use the folder's
         // owner. Otherwise a restore by root would leave a file that the service cannot open.
@@ -108,9 +108,9 @@ async fn verify_and_count_records(connection: &mut SqliteConnection) -> anyhow::
     }
 }
 
-/// Moves the commits from the write-ahead log into the database file. SQLite rejects this while
-/// another process has the database open.
-async fn checkpoint_wal(database: &Path) -> anyhow::Result<()> {
+/// Turns off the write-ahead log, which moves its commits into the database file. SQLite rejects
+/// this while another process has the database open.
+async fn leave_wal_mode(database: &Path) -> anyhow::Result<()> {
     let closed = async {
         let mut connection = connect_options(database).connect().await?;
         let changed = connection.execute("PRAGMA journal_mode = DELETE").await;

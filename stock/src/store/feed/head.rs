@@ -11,7 +11,7 @@
 //!    taken, or never will be.
 //! 2. Every `INSERT` into the log that was running then has ended (`writers`). So each number of a
 //!    transaction that can still commit has its row.
-//! 3. After that, a read with `SELECT_HEAD UNCOMMITTED` finds no row in the gap.
+//! 3. After that, a read with `READ UNCOMMITTED` finds no row in the gap.
 //!
 //! The head has at most `MAX_GAPS_IN_HEAD` gaps, so that a cursor fits into a URL. Changes beyond
 //! any further gaps have to wait.
@@ -33,8 +33,8 @@ use crate::store::db::statement::{Sql, Statement};
 /// How many numbers are read at once.
 const LOG_NUMBERS_PER_QUERY: usize = 2_000;
 
-/// If the head is more than this many numbers behind, it skips entries older than a minute without
-/// reading them.
+/// If the head is more than this many numbers behind, entries older than a minute are added to it
+/// without being read.
 const MAX_BACKLOG_BEFORE_SKIPPING_OLD: u64 = 100_000;
 
 /// How many times to try storing the head before reporting a conflict. Retries are needed because

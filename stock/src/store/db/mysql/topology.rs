@@ -67,7 +67,7 @@ impl Topology {
     }
 }
 
-/// The rows of `SHOW SHOW_CLUSTER_VARIABLES`, by name.
+/// The rows of `SHOW VARIABLES`, by name.
 pub(super) fn parse_variables(rows: &[MySqlRow]) -> Result<HashMap<String, String>, sqlx::Error> {
     let pair = |row: &MySqlRow| Ok((row.try_get_unchecked(0)?, row.try_get_unchecked(1)?));
     rows.iter().map(pair).collect()

@@ -71,7 +71,7 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<LessonResult> 
         .renew(false)
         .await?;
     let read = prices
-        .claim_and_read_price(first.fence())
+        .try_claim_and_read_price(first.fence())
         .await?
         .context("the row has a larger token")?;
     println!(
@@ -81,7 +81,7 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<LessonResult> 
 
     let second = two.lock("price:1").await?;
     let newest = prices
-        .claim_and_read_price(second.fence())
+        .try_claim_and_read_price(second.fence())
         .await?
         .context("the row has a larger token")?;
     let newer = prices
@@ -140,7 +140,7 @@ impl Prices {
 
     /// Makes the row reject smaller tokens from now on, and returns the price. Returns `None` if a
     /// larger token has already claimed the row.
-    async fn claim_and_read_price(&self, token: FencingToken) -> anyhow::Result<Option<i64>> {
+    async fn try_claim_and_read_price(&self, token: FencingToken) -> anyhow::Result<Option<i64>> {
         let fence = i64::from(token);
         let claim = "UPDATE redlock_example_prices SET fence = ? WHERE id = ? AND fence <= ?";
         let claimed = sqlx::query(claim)

@@ -67,7 +67,7 @@ pub(crate) fn with_runtime_context<T>(poll: impl FnOnce() -> T) -> T {
 /// Runs `log` on a thread that is allowed to block, so that a full pipe behind the log cannot stop
 /// leases from being renewed.
 pub(crate) fn log_without_blocking(log: impl FnOnce() + Send + 'static) {
-    match log_thread_sender() {
+    match log_sender_if_background_thread() {
         // Drop the line if the logger's queue is full, because this thread must not block.
         Some(logger) => drop(logger.try_send(Box::new(log))),
         None => log(),
@@ -76,10 +76,10 @@ pub(crate) fn log_without_blocking(log: impl FnOnce() + Send + 'static) {
 
 /// Whether the caller runs on the background thread, and so must not wait for it.
 pub(crate) fn is_background_thread() -> bool {
-    log_thread_sender().is_some()
+    log_sender_if_background_thread().is_some()
 }
 
-fn log_thread_sender() -> Option<mpsc::SyncSender<LogLine>> {
+fn log_sender_if_background_thread() -> Option<mpsc::SyncSender<LogLine>> {
     // Use `try_with`, because a manager in another `thread_local!` may be dropped after
     // `LOG_THREAD_SENDER` is destroyed.
     LOG_THREAD_SENDER

@@ -274,7 +274,7 @@ impl WaitQueue {
     }
 
     #[cfg(test)]
-    pub(crate) fn is_empty(&self) -> bool {
+    pub(crate) fn tracks_no_locks(&self) -> bool {
         self.queues.lock().is_empty()
     }
 }

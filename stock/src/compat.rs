@@ -1,7 +1,7 @@
 //! A second way to read and write in a transaction, kept only because it is part of the released
 //! API.
 //!
-//! The engine writes with [`Transaction::lock_and_read`], [`UnitOfWork::apply_or_replay`],
+//! The engine writes with [`Transaction::try_lock_rows_and_read`], [`UnitOfWork::apply_or_replay`],
 //! [`UnitOfWork::into_changeset`] and [`Transaction::save`]. These are private, so their types can
 //! grow. The public methods here let another program build its own repository, and such programs
 //! must keep compiling. Each method converts from or to the released types, and calls the engine's

@@ -21,7 +21,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let mut buyers = JoinSet::new();
     for buyer in 1..=20 {
-        buyers.spawn(place_order(inventory.clone(), format!("order-{buyer}")));
+        buyers.spawn(place_order_unless_sold_out(
+            inventory.clone(),
+            format!("order-{buyer}"),
+        ));
     }
     let mut placed = Vec::new();
     for result in buyers.join_all().await {
@@ -50,7 +53,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 }
 
 /// Places an order. Returns its id, or `None` if an item is sold out.
-async fn place_order(inventory: Inventory, id: String) -> Result<Option<String>, Error> {
+async fn place_order_unless_sold_out(
+    inventory: Inventory,
+    id: String,
+) -> Result<Option<String>, Error> {
     let lock = inventory.order(&id).lock([("MUG", 1), ("TEE-M", 1)]);
     let lock = lock
         .expires_in(TIME_TO_PAY)

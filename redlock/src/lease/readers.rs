@@ -172,7 +172,7 @@ impl Lease {
     /// Asks the nodes whether they still list the claim. A reader that leaves before the others
     /// needs this because it sends no release. Returns `None` if this is the last reader, or if the
     /// nodes have just admitted one.
-    pub(crate) fn verify_claim_before_leaving(&self) -> Option<Arc<Round>> {
+    pub(crate) fn start_claim_check_if_needed(&self) -> Option<Arc<Round>> {
         let Inner { grant, nodes, .. } = &*self.inner;
         let state = grant.holders.readers()?.state.lock();
         if state.guards == 1 || state.range.is_handover_window_open(nodes.clock.now()) {

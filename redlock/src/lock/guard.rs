@@ -136,7 +136,7 @@ impl Guard {
             // End the lease without waiting, because without the background thread there is no
             // connection to wait for.
             Err(_) => self
-                .end_lease(ReleaseMode::Normal)
+                .end_lease_and_release_if_unneeded(ReleaseMode::Normal)
                 .map(drop)
                 .map_err(ReleaseError::Expired),
         }
@@ -146,7 +146,7 @@ impl Guard {
     /// its job never started.
     #[doc(hidden)]
     pub fn abandon(mut self) {
-        let _ = self.end_lease(ReleaseMode::Abandoned);
+        let _ = self.end_lease_and_release_if_unneeded(ReleaseMode::Abandoned);
     }
 
     async fn release_in_runtime(mut self) -> Result<(), ReleaseError> {
@@ -155,9 +155,9 @@ impl Guard {
             // Box this rare case, so that it does not enlarge the future of every release.
             let _ = timeout(limit, Box::pin(self.lease.spread())).await;
         }
-        let verifying = self.lease.verify_claim_before_leaving();
+        let verifying = self.lease.start_claim_check_if_needed();
         let releasing = self
-            .end_lease(ReleaseMode::Normal)
+            .end_lease_and_release_if_unneeded(ReleaseMode::Normal)
             .map_err(ReleaseError::Expired)?;
         let Some(round) = releasing.or(verifying) else {
             return Ok(());
@@ -179,7 +179,10 @@ impl Guard {
     /// Ends the lease, handing it over to the next waiting task if possible. Otherwise sends a
     /// release to every node and returns that round. If the lease had already been lost, returns
     /// the reason as the error.
-    fn end_lease(&mut self, mode: ReleaseMode) -> Result<Option<Arc<Round>>, LossReason> {
+    fn end_lease_and_release_if_unneeded(
+        &mut self,
+        mode: ReleaseMode,
+    ) -> Result<Option<Arc<Round>>, LossReason> {
         self.is_released = true;
         let Self { shared, lease, .. } = &*self;
         let now = shared.nodes.clock.now();
@@ -263,10 +266,10 @@ impl Drop for Guard {
             // Wait on a channel instead of `block_on`, which panics if the guard is in a
             // `thread_local!` and its thread is ending.
             let (decided, decision) = mpsc::channel();
-            let _ = self.end_lease(ReleaseMode::Awaited(decided));
+            let _ = self.end_lease_and_release_if_unneeded(ReleaseMode::Awaited(decided));
             let _ = decision.recv_timeout(self.shared.nodes.slowest_node_timeout());
         } else {
-            let _ = self.end_lease(ReleaseMode::Normal);
+            let _ = self.end_lease_and_release_if_unneeded(ReleaseMode::Normal);
         }
     }
 }
@@ -292,6 +295,6 @@ mod tests {
             guard.release().await,
             Err(ReleaseError::Expired(LossReason::Deadline))
         );
-        assert!(shared.queue.is_empty());
+        assert!(shared.queue.tracks_no_locks());
     }
 }

@@ -210,7 +210,7 @@ impl<S: Session + 'static> Connection<S> {
             postponed: self.state.backlog.postponed.taken_count(),
             publishes: known.publishes,
             hides_restarts: self.transport.is_cluster,
-            long_counters: known.eligibility.long_counters(),
+            long_counters: known.eligibility.long_counters_reason(),
             short_down_after: known
                 .eligibility
                 .sentinel_primary()

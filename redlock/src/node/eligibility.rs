@@ -91,7 +91,7 @@ impl Eligibility {
     }
 
     /// Returns why the node keeps long counters, although the manager has no `remember_tokens`.
-    pub(crate) fn long_counters(&self) -> Option<LongCountersReason> {
+    pub(crate) fn long_counters_reason(&self) -> Option<LongCountersReason> {
         self.high_water_mark_or_reason()?.err()
     }
 

@@ -34,7 +34,7 @@ pub(super) enum ExpectedLockState {
 impl RetrySchedule {
     /// Returns when the next attempt is due, or `None` if the lock seems to be free. `None` sorts
     /// before any time.
-    pub(super) fn next_attempt_due_at(&self) -> Option<Moment> {
+    pub(super) fn next_attempt_not_before(&self) -> Option<Moment> {
         match self.expected {
             ExpectedLockState::Free => None,
             ExpectedLockState::Asked(at)

@@ -90,7 +90,9 @@ impl Waiter {
     }
 }
 
-/// A task's place in one queue. The owner must call [`leave`](Self::leave) when it stops waiting.
+/// A task's place in one queue. The owner must call
+/// [`leave_and_take_handed_over_lease`](Self::leave_and_take_handed_over_lease) when it stops
+/// waiting.
 pub(super) struct Ticket<'a> {
     queue: &'a Arc<WaitQueue>,
     pub(super) keys: &'a Keys,
@@ -151,7 +153,7 @@ impl<'a> Ticket<'a> {
                 return AskDecision::Wait(pause);
             }
             let waiting = queue.waiting.get_or_insert_default();
-            match waiting.retry.next_attempt_due_at() {
+            match waiting.retry.next_attempt_not_before() {
                 Some(at) if at > now && attempts_left == AttemptsLeft::Many => {
                     AskDecision::Wait(at.since(now))
                 }
@@ -386,7 +388,7 @@ impl<'a> Ticket<'a> {
     /// Leaves the queue. If a lease was handed over at the same moment, returns it, and the caller
     /// must end it.
     #[must_use = "a lease that was handed over must be ended"]
-    pub(super) fn leave(&self) -> Option<Lease> {
+    pub(super) fn leave_and_take_handed_over_lease(&self) -> Option<Lease> {
         let now = self.now();
         let next = self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.as_mut()?;

@@ -115,7 +115,7 @@ impl RedisLevel {
     /// Writes records, or removes those whose version is unknown. Returns how many were skipped
     /// because Redis has a newer version. Returns `None` without writing anything if Redis is on a
     /// different generation.
-    pub(super) async fn write(
+    pub(super) async fn write_if_same_generation(
         &self,
         connection: &mut MultiplexedConnection,
         writes: &[PendingWrite],

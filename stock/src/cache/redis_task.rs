@@ -106,7 +106,11 @@ async fn send_pending_writes_forever(
             .pending
             .wait_and_peek_batch(MAX_WRITES_PER_CALL)
             .await;
-        let Some(rejected) = shared.redis.write(&mut connection, &writes).await? else {
+        let Some(rejected) = shared
+            .redis
+            .write_if_same_generation(&mut connection, &writes)
+            .await?
+        else {
             shared.clear_if_new_generation(shared.redis.heartbeat(&mut connection).await?);
             continue;
         };

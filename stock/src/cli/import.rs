@@ -105,7 +105,7 @@ impl Import {
             let applied = self
                 .apply_all_batches(inventory, &mut import, &mut screen, &mut signals)
                 .await;
-            if screen.tally.has_changed_records() {
+            if screen.tally.has_changed_existing_records() {
                 command_inventory::wait_for_expiry_of_unshared_caches(&self.settings).await;
             }
             screen.print_applied_summary(&survey);

@@ -230,7 +230,7 @@ async fn ensure_resident_in_this_redis(
     keys: &[StockKey],
 ) -> anyhow::Result<()> {
     for &key in keys {
-        let is_elsewhere = resident.is_missing_from_redis(key).await;
+        let is_elsewhere = resident.is_resident_elsewhere_or_lost(key).await;
         anyhow::ensure!(
             !is_elsewhere.with_context(|| key.to_string())?,
             "nothing was released: {key} is resident, but this Redis does not have it, so its \

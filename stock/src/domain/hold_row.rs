@@ -14,7 +14,7 @@ use crate::domain::hold::{Hold, HoldState};
 use crate::domain::operation::{Id, MAX_INTEGER, Operation, StockKey};
 use crate::domain::request::{Change, Customer};
 
-pub(crate) use self::history::describe_history;
+pub(crate) use self::history::describe_history_unless_all_locked;
 
 /// A hold plus its newer columns, which cannot be added to [`Hold`] because that type is public.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,7 +125,7 @@ impl HoldRow {
 
     /// Whether the hold has paid units or has shipped some. If its totals are unknown, a closed
     /// hold counts too, because it may have been shipped.
-    pub(super) fn may_be_paid(&self) -> bool {
+    pub(super) fn may_have_been_paid(&self) -> bool {
         let was_shipped = self
             .totals
             .map_or(self.hold.state == HoldState::Closed, |totals| {

@@ -89,7 +89,7 @@ impl Waits {
     }
 
     /// Returns the waits up to now.
-    pub(crate) fn timeline(&self, now: Instant) -> Option<WaitTimeline> {
+    pub(crate) fn timeline_if_recorded(&self, now: Instant) -> Option<WaitTimeline> {
         let mut timeline = self.0.as_ref()?.lock().clone();
         timeline.switch_to(timeline.current_wait, now);
         Some(timeline)
@@ -142,7 +142,7 @@ mod tests {
         ] {
             waits.update(|timeline| timeline.switch_to(wait, at(millis)));
         }
-        let summary = waits.timeline(at(1_800)).unwrap().summary();
+        let summary = waits.timeline_if_recorded(at(1_800)).unwrap().summary();
         assert_eq!(summary, "rows 1.0 s, lease 0.7 s, commit 0.1 s");
     }
 }

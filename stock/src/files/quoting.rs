@@ -21,7 +21,7 @@ pub(crate) fn quoted(text: &str) -> String {
 
 /// Quotes a flag's value so that it can be pasted into a shell. Returns `None` if the value would
 /// need escaping.
-pub(crate) fn shell_argument(value: &str) -> Option<String> {
+pub(crate) fn shell_argument_if_safe(value: &str) -> Option<String> {
     let is_plain = |character: char| character.is_alphanumeric() || "-_.=".contains(character);
     if value.starts_with('-') || value.contains('\'') || quoted(value) != format!("`{value}`") {
         None

@@ -113,14 +113,14 @@ impl Election {
         };
         loop {
             self.work.notified().await;
-            while self.run_election(&mut candidate).await {}
+            while self.elect_then_wait_for_work(&mut candidate).await {}
             *self.writer.write() = Writer::None;
         }
     }
 
     /// Finds the writer or becomes it, and waits until the next election is due. Returns whether
     /// there is still work.
-    async fn run_election(&self, candidate: &mut Candidate) -> bool {
+    async fn elect_then_wait_for_work(&self, candidate: &mut Candidate) -> bool {
         let result = candidate
             .find_or_become_writer()
             .await
@@ -136,7 +136,7 @@ impl Election {
         // Pause for a random time, so that two instances that have split the vote do not collide
         // again.
         sleep(WRITER_ELECTION_POLL_INTERVAL.mul_f64(rand::random_range(0.5..1.0))).await;
-        self.wait_for_work_or_idle().await
+        self.work_arrives_before_idle_timeout().await
     }
 
     /// Makes this instance the writer until it is idle, loses the lease, resigns or shuts down, or
@@ -147,7 +147,7 @@ impl Election {
         // between the two is missed.
         let resignation = self.resignation.notified();
         let working = async {
-            while !member.is_leaving() && self.wait_for_work_or_idle().await {
+            while !member.is_leaving() && self.work_arrives_before_idle_timeout().await {
                 sleep(WRITER_ELECTION_POLL_INTERVAL).await;
             }
         };
@@ -168,7 +168,7 @@ impl Election {
         }
     }
 
-    async fn wait_for_work_or_idle(&self) -> bool {
+    async fn work_arrives_before_idle_timeout(&self) -> bool {
         timeout(WRITER_IDLE_TIMEOUT, self.work.notified())
             .await
             .is_ok()

@@ -171,7 +171,7 @@ impl Inventory {
         };
         let Some(page) = self
             .store()
-            .search_by_sku_prefix(&search, cursor, size)
+            .search_by_prefix_if_cursor_matches(&search, cursor, size)
             .await?
         else {
             let reason = "the cursor belongs to another list, or its SKU was renamed; \
@@ -247,12 +247,12 @@ impl Inventory {
 
     /// Returns the next page of changes between a cursor and the head, or `None` if some of them
     /// have been pruned.
-    pub(crate) async fn read_change_page(
+    pub(crate) async fn read_change_page_unless_pruned(
         &self,
         after: &ChangeCursor,
         head: &FeedHead,
     ) -> Result<Option<ChangePage>, Error> {
-        let changes = self.store().changes_after(after, head);
+        let changes = self.store().changes_after_unless_pruned(after, head);
         let Some(changes) = self
             .write_back_then_read(WriteBackScope::Nothing, changes)
             .await?

@@ -8,7 +8,7 @@ use super::order_totals::OrderTotals;
 use super::reads::WriteBackScope;
 use crate::domain::code::Code;
 use crate::domain::hold::Hold;
-use crate::domain::hold_row::describe_history;
+use crate::domain::hold_row::describe_history_unless_all_locked;
 use crate::domain::log::LogEntry;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{OrderId, Request, RequestId};
@@ -87,7 +87,7 @@ impl Inventory {
         match Box::pin(self.store().all_holds_unless_too_many(order_id)).await {
             Ok(Some(holds)) => error
                 .with_totals(OrderTotals::of(&holds))
-                .with_explanation(describe_history(&holds)),
+                .with_explanation(describe_history_unless_all_locked(&holds)),
             Ok(None) => error,
             Err(read_error) => read_error.into(),
         }

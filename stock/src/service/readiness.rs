@@ -106,7 +106,7 @@ async fn check_all_dependencies(instance: &Instance) -> ReadinessReport {
     let mut is_schema_newer = false;
     let mut missing_grants = Vec::new();
     let schema = async {
-        let schema = instance.store().check_migrations().await;
+        let schema = instance.store().check_migrations_and_detect_newer().await;
         // Check the grants even if the schema check has failed, because a missing grant may be the
         // cause.
         let grants = instance.store().missing_grants(GRANTS_FOR_ORDERS).await;
@@ -123,7 +123,7 @@ async fn check_all_dependencies(instance: &Instance) -> ReadinessReport {
         check_database_writable(instance),
         check_background_sql_grants(instance),
         check_resident_redis(instance),
-        check_lock_nodes(instance)
+        check_lock_nodes_if_used(instance)
     );
     let database = Fault::from_missing_grants(&missing_grants, FaultImpact::Fatal)
         .or(database)
@@ -221,7 +221,7 @@ async fn check_dependency(
 
 /// Returns the number of voting lock nodes and the quorum, plus a fault if too few vote. Returns
 /// `None` if this instance needs no locks.
-async fn check_lock_nodes(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
+async fn check_lock_nodes_if_used(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     if instance.kind() != RepositoryKind::Redlock
         || matches!(instance.config().locks, LockSource::None)
     {

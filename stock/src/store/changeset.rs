@@ -54,7 +54,7 @@ impl Transaction {
     /// NOTE: the reads must be separate statements. A statement sees the database as it was when
     /// the statement started, so a read inside the locking statement would miss whatever the row's
     /// previous lock holder committed during the wait.
-    pub(crate) async fn lock_and_read(
+    pub(crate) async fn try_lock_rows_and_read(
         &mut self,
         needs: TransactionNeeds<'_>,
     ) -> Result<Option<LockedData>, StoreError> {

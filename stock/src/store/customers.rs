@@ -117,7 +117,7 @@ impl<'a> CustomerRowSearch<'a> {
     /// repeated, because the rows reveal customers or limits that the requests did not name, or
     /// because an order was pruned in the meantime.
     pub(super) fn widen_if_incomplete(&mut self, holds: &[HoldRow], rows: &[CustomerRow]) -> bool {
-        if self.has_pruned_order(holds, rows) {
+        if self.was_order_pruned_between_reads(holds, rows) {
             return true;
         }
         let size = self.orders.len() + self.limited.len();
@@ -150,7 +150,7 @@ impl<'a> CustomerRowSearch<'a> {
     }
 
     /// Whether an order had a customer when its holds were read, and none when its rows were read.
-    fn has_pruned_order(&self, holds: &[HoldRow], rows: &[CustomerRow]) -> bool {
+    fn was_order_pruned_between_reads(&self, holds: &[HoldRow], rows: &[CustomerRow]) -> bool {
         let found: BTreeSet<&OrderId> = rows.iter().map(|row| &row.order_id).collect();
         holds.iter().any(|row| {
             let order_id = &row.hold.order_id;

@@ -98,7 +98,7 @@ impl Store {
 
     /// Returns the first entries that are in the head and not in the cursor. `None` if such an
     /// entry may have been pruned.
-    pub(crate) async fn changes_after(
+    pub(crate) async fn changes_after_unless_pruned(
         &self,
         after: &ChangeCursor,
         head: &FeedHead,

@@ -31,7 +31,7 @@ impl Store {
     /// program.
     #[cfg(feature = "service")]
     pub(crate) async fn schema_version(&self) -> Result<u64, StoreError> {
-        match self.check_migrations().await {
+        match self.check_migrations_and_detect_newer().await {
             Ok(_) => Ok(migrations::SQLITE_MIGRATOR.iter().count() as u64),
             Err(StoreError::OlderSchema { missing }) => Ok(missing - 1),
             Err(StoreError::MissingTable(_)) => Ok(0),
@@ -42,7 +42,7 @@ impl Store {
     /// Creates or updates the tables, and finishes an interrupted migration. Several processes may
     /// do so at once: the others wait for the first one.
     pub async fn migrate(&self) -> Result<(), StoreError> {
-        let first = match self.check_migrations().await {
+        let first = match self.check_migrations_and_detect_newer().await {
             // Do nothing if a newer version has migrated the tables. That version may still be
             // migrating.
             Ok(true) => return Ok(()),
@@ -68,7 +68,7 @@ impl Store {
     /// Migrations from newer versions are accepted, unless their names start with `breaking`.
     /// Returns true if there are any such newer migrations.
     pub async fn check_schema(&self) -> Result<bool, StoreError> {
-        let is_newer = self.check_migrations().await?;
+        let is_newer = self.check_migrations_and_detect_newer().await?;
         self.check_accepts_writes().await?;
         Ok(is_newer)
     }
@@ -84,7 +84,7 @@ impl Store {
     }
 
     /// The part of [`check_schema`](Self::check_schema) that only reads.
-    pub(crate) async fn check_migrations(&self) -> Result<bool, StoreError> {
+    pub(crate) async fn check_migrations_and_detect_newer(&self) -> Result<bool, StoreError> {
         let found = self
             .query_rows(Statement::new(&SELECT_MIGRATIONS, []), parse_migration_row)
             .await?;

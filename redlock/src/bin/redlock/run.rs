@@ -19,7 +19,7 @@ use redlock::{Guard, LockError, Redlock, ReleaseError};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use self::acquire::{acquire, warn_of_duplicate_servers};
+use self::acquire::{acquire_or_skip, warn_of_duplicate_servers};
 use self::signals::Signals;
 use self::supervisor::{JobEnd, JobTiming, Supervisor};
 use self::target::LockTarget;
@@ -138,7 +138,7 @@ async fn lock_and_run(
         // Cancel the acquisition if a signal arrives. That is safe, because a dropped attempt
         // releases what it has acquired.
         signal = signals.next_terminating() => Ok(LockWaitOutcome::Interrupted(signal)),
-        acquired = acquire(&redlock, &target, options, output) => {
+        acquired = acquire_or_skip(&redlock, &target, options, output) => {
             acquired.map(|guard| guard.map_or(LockWaitOutcome::Skipped, LockWaitOutcome::Locked))
         }
         never = keep_warning_of_second_holder_risk(&redlock, &mut printed_warnings, output) => match never {},

@@ -149,7 +149,9 @@ impl<S: Session + 'static> SpareConnections<S> {
     }
 
     fn accept_if_still_stalled(&mut self, spare: Option<Spare<S>>) {
-        if let Some(spare) = spare.filter(|spare| self.state.stall.started_before(spare.asked_at)) {
+        if let Some(spare) =
+            spare.filter(|spare| self.state.stall.is_stalled_since_before(spare.asked_at))
+        {
             self.ready = Some(spare.connected);
             self.attempts.abort_all();
         }

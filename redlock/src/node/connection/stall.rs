@@ -72,7 +72,7 @@ impl StallTracker {
     }
 
     /// Whether the node has been stalled continuously since before `moment`.
-    pub(super) fn started_before(&self, moment: Instant) -> bool {
+    pub(super) fn is_stalled_since_before(&self, moment: Instant) -> bool {
         let state = self.state.lock();
         state.as_ref().is_some_and(|state| state.since < moment)
     }

@@ -164,7 +164,7 @@ impl Dialer {
             #[cfg(feature = "tls-no-provider")]
             ConnectionAddr::TcpTls { host, port, .. } => {
                 self.tls.reload_certificate_files(&self.threads).await;
-                let Some(connector) = self.tls.connector(info.addr())? else {
+                let Some(connector) = self.tls.own_connector_if_usable(info.addr())? else {
                     tls::install_provider_if_missing()?;
                     progress.start_step(ConnectStep::Delegated);
                     return self.connect_via_redis_crate(info, config).await;

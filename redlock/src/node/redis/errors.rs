@@ -281,7 +281,7 @@ const ANNOUNCE_NAMES_ADVICE: &str = "if the certificates have host names, use th
     cluster-preferred-endpoint-type hostname";
 
 #[cfg(feature = "cluster")]
-fn has_ip_address(address: &ConnectionAddr) -> bool {
+fn is_tls_to_ip_address(address: &ConnectionAddr) -> bool {
     matches!(address, ConnectionAddr::TcpTls { host, .. } if host.parse::<std::net::IpAddr>().is_ok())
 }
 
@@ -302,7 +302,7 @@ pub(super) fn cluster_connect_error(error: &RedisError, host: &redis::Connection
     // password such as `pass` may occur in the phrases that we look for, and masking would break
     // the match.
     let text = error.to_string();
-    if text.contains(CERTIFICATE_NAME_MISMATCH_TEXT) && has_ip_address(host.addr()) {
+    if text.contains(CERTIFICATE_NAME_MISMATCH_TEXT) && is_tls_to_ip_address(host.addr()) {
         return failure.with_advice(ANNOUNCE_NAMES_ADVICE).into_lasting();
     }
     if let Some(failure) = as_settings_error(&failure, error) {

@@ -81,7 +81,9 @@ fn decode_reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
             Ok(Reply::Done)
         }
         (Request::Inspect { .. }, Value::Array(values)) => decode_key_states(values),
-        (Request::Info { .. }, value) => Ok(Reply::Info(decode_info(value)?.map(Box::new))),
+        (Request::Info { .. }, value) => Ok(Reply::Info(
+            decode_info_unless_forbidden(value)?.map(Box::new),
+        )),
         (_, value) => Err(unexpected_response(value)),
     }
 }
@@ -134,7 +136,7 @@ fn unexpected_response(value: &Value) -> NodeError {
 
 /// Decodes `INFO` and the longest `max_ttl` of other clients. `None` if the user may not run
 /// `INFO`.
-pub(super) fn decode_info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
+pub(super) fn decode_info_unless_forbidden(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
     let (info, max_ttl) = match value {
         Value::Nil => return Ok(None),
         Value::Array(parts) if parts.len() == 2 => (&parts[0], &parts[1]),
@@ -202,7 +204,7 @@ mod tests {
 
     fn read(text: &str) -> NodeInfo {
         let text = Value::BulkString(text.as_bytes().to_vec());
-        decode_info(&Value::Array(vec![
+        decode_info_unless_forbidden(&Value::Array(vec![
             text,
             Value::Array([1, 1, 60_000].map(Value::Int).to_vec()),
         ]))
@@ -278,7 +280,7 @@ mod tests {
 
     #[test]
     fn a_denied_info_reply_parses_as_none_and_a_malformed_one_as_an_error() {
-        assert_eq!(decode_info(&Value::Nil).unwrap(), None);
-        assert!(decode_info(&Value::Int(1)).is_err());
+        assert_eq!(decode_info_unless_forbidden(&Value::Nil).unwrap(), None);
+        assert!(decode_info_unless_forbidden(&Value::Int(1)).is_err());
     }
 }

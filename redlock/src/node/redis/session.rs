@@ -275,7 +275,7 @@ impl Session for RedisSession {
         if let Some(address) = &self.address {
             wrong_server::reject_sentinel(&info, address)?;
         }
-        let info = reply::decode_info(&info)?;
+        let info = reply::decode_info_unless_forbidden(&info)?;
         match (loaded.map_err(failed), &self.address) {
             (Ok(_), _) => Ok(info),
             (Err(error), Some(address)) if info.is_none() => {

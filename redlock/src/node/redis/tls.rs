@@ -111,7 +111,10 @@ impl TlsSettings {
     /// Returns the TLS connector for `address`, or `None` if the redis crate must connect instead.
     /// That is the case if the address carries that crate's own TLS settings, or if the system has
     /// no CA certificates, which that crate may have built in.
-    pub(super) fn connector(&self, address: &ConnectionAddr) -> RedisResult<Option<TlsConnector>> {
+    pub(super) fn own_connector_if_usable(
+        &self,
+        address: &ConnectionAddr,
+    ) -> RedisResult<Option<TlsConnector>> {
         let ConnectionAddr::TcpTls {
             insecure,
             tls_params,

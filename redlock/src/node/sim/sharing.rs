@@ -107,7 +107,7 @@ impl Server {
             let mark = self.keys.get(mark).filter(|_| operation == Operation::Join);
             let held = mark.or_else(|| self.keys.get(key));
             match held.map_or(Some(Vec::new()), |(value, expires)| {
-                live_readers(value, *expires - now)
+                live_readers_if_shared(value, *expires - now)
             }) {
                 Some(mut others) => {
                     let place = others
@@ -246,7 +246,7 @@ impl Server {
 
 /// Returns each unexpired reader and its remaining time, given the `value` of a lock key that
 /// expires after `left`. Returns `None` if a writer holds the key.
-fn live_readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
+fn live_readers_if_shared(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
     let present = parse_readers(value)?
         .into_iter()
         .filter(|(_, early)| *early < left);

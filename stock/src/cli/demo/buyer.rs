@@ -79,11 +79,17 @@ impl Buyer {
             line: Line::new(item.sku.as_str(), units).limit(MAX_UNITS_PER_CUSTOMER),
         };
         item.tally().in_doubt += units;
-        let Some(lock) = self.send(&order, OrderStep::Lock).await else {
+        let Some(lock) = self
+            .send_until_answered_or_sale_ends(&order, OrderStep::Lock)
+            .await
+        else {
             return;
         };
         match lock {
-            Ok(_) => match self.send(&order, OrderStep::Pay).await {
+            Ok(_) => match self
+                .send_until_answered_or_sale_ends(&order, OrderStep::Pay)
+                .await
+            {
                 Some(Ok(_)) => item.tally().count_paid_order(units, bot),
                 Some(Err(_)) => item.tally().rejected_payments += 1,
                 None => return,
@@ -100,7 +106,11 @@ impl Buyer {
     }
 
     /// Retries a request until it is applied or rejected. `None` if the sale ends first.
-    async fn send(&self, order: &Order, step: OrderStep) -> Option<Result<Answer, Error>> {
+    async fn send_until_answered_or_sale_ends(
+        &self,
+        order: &Order,
+        step: OrderStep,
+    ) -> Option<Result<Answer, Error>> {
         loop {
             let sent_at = Instant::now();
             let request = |inventory| order.clone().send(inventory, step);

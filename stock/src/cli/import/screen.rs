@@ -10,7 +10,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use super::messages::{PendingMessages, Severity};
 use super::tally::{APPLIED_WORDS, PLANNED_WORDS, SummaryWords, Tally};
 use crate::files::{
-    Absent, BatchReport, FirstPassFindings, RowOutcome, StockFile, quoted, shell_argument,
+    Absent, BatchReport, FirstPassFindings, RowOutcome, StockFile, quoted, shell_argument_if_safe,
 };
 use crate::store::DatabaseUrl;
 
@@ -235,8 +235,8 @@ fn suggested_warehouse_flags(survey: &FirstPassFindings) -> String {
 }
 
 fn warehouse_flag(name: &str, number: &str) -> String {
-    let value =
-        shell_argument(&format!("{name}={number}")).unwrap_or_else(|| format!("NAME={number}"));
+    let value = shell_argument_if_safe(&format!("{name}={number}"))
+        .unwrap_or_else(|| format!("NAME={number}"));
     format!("--warehouse {value}")
 }
 

@@ -78,7 +78,7 @@ impl Tally {
     }
 
     /// Whether existing records changed, so that caches may hold stale levels or products.
-    pub(super) fn has_changed_records(&self) -> bool {
+    pub(super) fn has_changed_existing_records(&self) -> bool {
         self.resets + self.additions + self.regroupings + self.removals > 0
     }
 

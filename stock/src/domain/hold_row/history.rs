@@ -5,7 +5,7 @@ use crate::domain::hold::HoldState;
 
 /// Describes what happened to the units of the order with these holds, for use in an error message.
 /// Returns `None` if all its units are still locked.
-pub(crate) fn describe_history(holds: &[HoldRow]) -> Option<String> {
+pub(crate) fn describe_history_unless_all_locked(holds: &[HoldRow]) -> Option<String> {
     if holds.is_empty() {
         return Some("the order is unknown".to_owned());
     }

@@ -31,7 +31,7 @@ impl Draft<'_> {
             // has expired can take its units from another warehouse.
             let holds = self.holds_of(&order.order_id);
             let is_placed = holds.iter().any(|row| row.is_placed);
-            let is_paid = holds.iter().any(|row| row.may_be_paid());
+            let is_paid = holds.iter().any(|row| row.may_have_been_paid());
             !is_placed || (matches!(order.kind, OrderKind::Replace { .. }) && !is_paid)
         };
         if stored.map_or_else(may_get_one, |stored| stored == named) {

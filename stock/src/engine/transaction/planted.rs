@@ -93,7 +93,7 @@ async fn read_without_locks(
 ) -> Result<LockedData, StoreError> {
     let rows = batch.store.read_many(&batch.keys()).await?;
     let requests: Vec<_> = batch.jobs().map(|job| &*job.request).collect();
-    let read = transaction.lock_and_read(TransactionNeeds {
+    let read = transaction.try_lock_rows_and_read(TransactionNeeds {
         keys: &[],
         wait: RowLockWait::Long,
         requests: &requests,

@@ -33,7 +33,7 @@ pub(super) async fn lock(
         fence: batch.expected_forwarding_fence().is_some(),
     };
     let locked = loop {
-        match transaction.lock_and_read(needs).await? {
+        match transaction.try_lock_rows_and_read(needs).await? {
             Some(locked) => break locked,
             None => needs.wait = RowLockWait::None,
         }

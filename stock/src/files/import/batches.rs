@@ -209,7 +209,7 @@ impl StoredBatchData {
         self.check_sku_matches_variant_id(&resolved, file)?;
         check_product_and_open_orders(&resolved, file)?;
         if columns.position(ColumnRole::Quantity).is_none()
-            && !resolved.row.has_units()
+            && !resolved.row.has_quantity_or_expected()
             && products.is_none()
         {
             let cause = "the item does not exist, and the file has no quantity to create it with";
@@ -274,7 +274,7 @@ fn check_product_and_open_orders(
             };
             Err(row.problem_in_column(columns, ColumnRole::ProductId, cause))
         }
-        (None, _, Some(committed)) if row.has_units() => {
+        (None, _, Some(committed)) if row.has_quantity_or_expected() => {
             let advice = match columns.advice_for_available_units() {
                 Some(advice) if !columns.is_surely_export() => format!(", or {advice}"),
                 _ if columns.is_export() => ", or restore a backup".to_owned(),

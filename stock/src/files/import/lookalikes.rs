@@ -158,8 +158,8 @@ fn normalized(sku: &str) -> String {
         let visible = normal.replace(INVISIBLE_CHARS, "");
         visible.replace(DASHES, "-").to_lowercase()
     };
-    let text =
-        canonical_number(&text).unwrap_or_else(|| text.trim_matches(STRAY_PUNCTUATION).to_owned());
+    let text = normalize_formatted_number(&text)
+        .unwrap_or_else(|| text.trim_matches(STRAY_PUNCTUATION).to_owned());
     text.trim_start_matches('0').to_owned()
 }
 
@@ -187,7 +187,7 @@ fn repair_encoding(text: &str) -> Option<String> {
 
 /// Rewrites a number like `+90,750` or `12e3` in plain notation. Returns `None` for plain digits,
 /// which stay unchanged however long they are.
-fn canonical_number(text: &str) -> Option<String> {
+fn normalize_formatted_number(text: &str) -> Option<String> {
     let is_part = |byte: u8| byte.is_ascii_digit() || b"+-.,e".contains(&byte);
     if is_digits(text) || !text.bytes().all(is_part) {
         return None;

@@ -84,7 +84,7 @@ impl Regrouping {
 
 impl RowPlan {
     pub(crate) fn creates_record(&self) -> bool {
-        self.record.is_none() && self.row.has_units()
+        self.record.is_none() && self.row.has_quantity_or_expected()
     }
 
     /// The record whose stock is reset, if there is one.
@@ -144,7 +144,7 @@ pub(super) async fn decide_row_outcome(
     let stock = quantity.or(present).or(expected).unwrap_or(0);
     let ordered = record.map_or(0, units_in_open_orders);
     let plan = RowPlan {
-        assigns_sku: resolved.new_sku.is_some() && row.has_units(),
+        assigns_sku: resolved.new_sku.is_some() && row.has_quantity_or_expected(),
         row,
         record,
         stock: Quantity::new(stock.max(ordered))?,

@@ -163,7 +163,7 @@ impl RepeatFinder {
             self.products_of_variants
                 .add(row.line, variant, row.product_id, ());
         }
-        if !row.has_units() {
+        if !row.has_quantity_or_expected() {
             return;
         }
         let record = (variant, row.name.warehouse_id);

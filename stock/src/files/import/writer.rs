@@ -202,7 +202,7 @@ async fn reset_records(
     let may_be_short = file.options.below_committed == BelowCommitted::Zero;
     let mut shortages = Vec::new();
     while let Some((positions, changes)) =
-        request_lines_with_positions(outcomes, |plan| reset_change(plan, reason))
+        request_lines_with_positions(outcomes, |plan| change_to_set_planned_stock(plan, reason))
     {
         let request = Request::batch(changes);
         let error = match with_retries(inventory, || inventory.apply(request.clone())).await {
@@ -329,7 +329,7 @@ fn creation_request_line(plan: &RowPlan, first_stocks: &HashMap<u64, u64>) -> Op
     })
 }
 
-fn reset_change(plan: &RowPlan, reason: &Reason) -> Option<Change> {
+fn change_to_set_planned_stock(plan: &RowPlan, reason: &Reason) -> Option<Change> {
     let record = plan.record_to_reset().filter(|_| !plan.has_shortage)?;
     let mut change = Change::new(record.key, Operation::Reset, plan.stock);
     change.expected_stock = plan.row.expected.map(Quantity::get);

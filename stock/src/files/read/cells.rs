@@ -87,7 +87,7 @@ impl<'a> RowCells<'a> {
     pub(super) fn parse_entry(&self) -> RowEntry<Row> {
         let mut content = self
             .check_cells_match_columns()
-            .and_then(|()| self.parse_row());
+            .and_then(|()| self.parse_row_unless_skipped());
         if content.is_err() && self.is_totals_row() {
             content = Err(self.row_problem(sums::TOTALS_ROW_ERROR));
         }
@@ -219,7 +219,7 @@ impl<'a> RowCells<'a> {
         self.file.options.add.is_some()
     }
 
-    fn parse_row(&self) -> Result<Option<Row>, RowProblem> {
+    fn parse_row_unless_skipped(&self) -> Result<Option<Row>, RowProblem> {
         let quantity = self.parse_quantity_at(self.position(ColumnRole::Quantity));
         if quantity == Ok(None) && self.is_delivery() && self.has_sku_or_variant_id() {
             return Err(
@@ -236,7 +236,7 @@ impl<'a> RowCells<'a> {
             product_id: self.id(ColumnRole::ProductId)?,
             quantity: quantity?,
             expected: expected?,
-            committed: self.units_in_open_orders()?,
+            committed: self.open_order_units_in_quantity()?,
             // Treat an unreadable number of unavailable (damaged or held back) units as absent.
             // That number is used only for a warning, so it must not make the row invalid.
             unavailable: self
@@ -407,7 +407,7 @@ impl<'a> RowCells<'a> {
     }
 
     /// The units of open orders that the quantity includes.
-    fn units_in_open_orders(&self) -> Result<Option<ColumnUnits>, RowProblem> {
+    fn open_order_units_in_quantity(&self) -> Result<Option<ColumnUnits>, RowProblem> {
         let units = self.first_nonzero_column(self.columns.open_order_positions())?;
         Ok(units.filter(|_| !self.quantity_excludes_open_orders()))
     }

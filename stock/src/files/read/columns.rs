@@ -108,7 +108,7 @@ impl Columns {
         } else {
             columns.unavailable = columns.unassigned_with_header(UNAVAILABLE_HEADERS);
         }
-        columns.on_hand = columns.find_on_hand_column();
+        columns.on_hand = columns.find_separate_on_hand_column();
         columns.tracker = columns.find_stock_tracking_column();
         Ok(columns)
     }

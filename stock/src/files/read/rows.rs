@@ -80,7 +80,7 @@ pub(crate) struct ColumnUnits {
 }
 
 impl Row {
-    pub(crate) fn has_units(&self) -> bool {
+    pub(crate) fn has_quantity_or_expected(&self) -> bool {
         self.quantity.is_some() || self.expected.is_some()
     }
 

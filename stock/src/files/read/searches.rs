@@ -200,7 +200,7 @@ impl<'a> IdentifierColumnSearch<'a> {
         let advice = "no row has one, so fill in a SKU for each item";
         let flag = |candidate: &IdentifierColumnCandidate| {
             self.columns
-                .flag_to_assign_role(candidate.role, candidate.position)
+                .role_flag_if_shell_safe(candidate.role, candidate.position)
         };
         match self.candidates.iter().find_map(flag) {
             Some(flag) => format!("{advice}, or identify the items with {flag}"),

@@ -103,7 +103,7 @@ impl TextRowReader {
     }
 
     fn read_quoted_row(&mut self, columns: Option<&Columns>) -> Result<TextRow, FileError> {
-        let mut row = match self.read_in_style(QuoteStyle::Csv, usize::MAX)? {
+        let mut row = match self.read_row_if_valid_in_style(QuoteStyle::Csv, usize::MAX)? {
             Some(row) => row,
             None => self
                 .peek_line_as_row(0, QuoteStyle::Mixed)?
@@ -123,7 +123,7 @@ impl TextRowReader {
             Some(QuoteIssue::HoldsRows) if self.delimiter == '\t' => true,
             _ => !columns.accepts_cell_count(row.cells.len()),
         };
-        if is_misread && let Some(repaired) = self.read_repaired_row(columns)? {
+        if is_misread && let Some(repaired) = self.repair_row_if_unambiguous(columns)? {
             return Ok(repaired.with_issue(Some(QuoteIssue::Repaired)));
         }
         Ok(row)
@@ -131,7 +131,7 @@ impl TextRowReader {
 
     /// Reads the next row in the given style. Returns `None` if its quotes are broken, or are not
     /// closed within `max_lines`.
-    fn read_in_style(
+    fn read_row_if_valid_in_style(
         &mut self,
         style: QuoteStyle,
         max_lines: usize,
@@ -175,7 +175,10 @@ impl TextRowReader {
 
     /// Tries to read the next row in the non-CSV styles. All styles that fit the header must agree
     /// on the imported values, and none of those values may contain a quote.
-    fn read_repaired_row(&mut self, columns: &Columns) -> Result<Option<TextRow>, FileError> {
+    fn repair_row_if_unambiguous(
+        &mut self,
+        columns: &Columns,
+    ) -> Result<Option<TextRow>, FileError> {
         let max_lines = self.max_lines_of_next_row(columns)?;
         let mut fitting = Vec::new();
         for style in [
@@ -183,7 +186,7 @@ impl TextRowReader {
             QuoteStyle::Undoubled,
             QuoteStyle::Mixed,
         ] {
-            let row = self.read_in_style(style, max_lines)?;
+            let row = self.read_row_if_valid_in_style(style, max_lines)?;
             fitting.extend(row.filter(|row| columns.is_expected_cell_count(row.cells.len())));
         }
         let is_sure = |position: usize| {

@@ -142,13 +142,13 @@ impl WireOrder {
         let kind = match (&self.step, self.supersedes) {
             (None, false) => OrderKind::Lock { customer },
             (None, true) => OrderKind::Replace { customer },
-            (Some(step), false) => step.order_kind(lines)?,
+            (Some(step), false) => step.parse_order_kind(lines)?,
             (Some(_), true) => OrderKind::Cancel,
         };
         Some(WholeOrder {
             order_id: OrderId::new(&self.id).ok()?,
             kind,
-            note: parse_optional(self.step.as_ref(), Action::note)?.unwrap_or_default(),
+            note: parse_optional(self.step.as_ref(), Action::parse_note)?.unwrap_or_default(),
             keys: self
                 .keys
                 .into_iter()
@@ -229,10 +229,10 @@ impl WireChange {
     }
 
     fn parse(self) -> Option<Change> {
-        let note = self.action.note()?;
+        let note = self.action.parse_note()?;
         Some(Change {
             key: decode_key(self.key)?,
-            operation: self.action.operation()?,
+            operation: self.action.parse_operation()?,
             quantity: Quantity::new(self.quantity).ok()?,
             order_id: parse_optional(self.order, |id| OrderId::new(&id).ok())?,
             expires_in: parse_optional(self.action.expires_in, parse_expires_in)?,
@@ -268,11 +268,11 @@ impl Action {
         }
     }
 
-    fn operation(&self) -> Option<Operation> {
+    fn parse_operation(&self) -> Option<Operation> {
         self.operation.parse().ok()
     }
 
-    fn note(&self) -> Option<Note> {
+    fn parse_note(&self) -> Option<Note> {
         Some(Note {
             reason: parse_optional(self.reason.as_deref(), |text| Reason::new(text).ok())?,
             reference: parse_optional(self.reference.as_deref(), |text| Reference::new(text).ok())?,
@@ -281,8 +281,8 @@ impl Action {
     }
 
     /// Returns the kind of order request that this step encodes: a move, an extension or a return.
-    fn order_kind(&self, lines: Vec<Portion>) -> Option<OrderKind> {
-        let movement = match self.operation()? {
+    fn parse_order_kind(&self, lines: Vec<Portion>) -> Option<OrderKind> {
+        let movement = match self.parse_operation()? {
             Operation::Reserve => Movement::Reserve,
             Operation::Unlock => Movement::Unlock,
             Operation::Release => Movement::Release,

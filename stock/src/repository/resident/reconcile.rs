@@ -46,8 +46,8 @@ impl Resident {
         key: StockKey,
     ) -> Result<Option<Reconciliation>, RepositoryError> {
         // Read Redis before the database, so that the row is at least as new as the copy in Redis.
-        // If the row is newer, `levels_at` finds the levels of the copy's version in the record's
-        // change log.
+        // If the row is newer, `levels_at_if_log_matches` finds the levels of the copy's version in
+        // the record's change log.
         let (seen, ordered) = self.redis.read_row_and_stream_units(key).await?;
         let row = self.read_database_row(key).await?;
         let Some(epoch) = row.resident_epoch else {
@@ -55,7 +55,10 @@ impl Resident {
         };
         let record = seen.record.filter(|_| seen.epoch == Some(epoch));
         let database = match record {
-            Some(record) => self.levels_at(row.record, record.version).await?,
+            Some(record) => {
+                self.levels_at_if_log_matches(row.record, record.version)
+                    .await?
+            }
             None => None,
         };
         Ok(Some(Reconciliation {
@@ -69,7 +72,7 @@ impl Resident {
 
     /// Looks up a record's levels at a recent version in the log. Returns `None` unless the log
     /// also matches the record's current levels.
-    async fn levels_at(
+    async fn levels_at_if_log_matches(
         &self,
         present: StockRecord,
         version: u64,

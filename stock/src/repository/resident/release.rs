@@ -65,7 +65,7 @@ impl Resident {
 
     /// Whether the record is resident in a different Redis server, or this server has lost it.
     /// Releasing it would lose any orders that are pending on the other server.
-    pub(crate) async fn is_missing_from_redis(
+    pub(crate) async fn is_resident_elsewhere_or_lost(
         &self,
         key: StockKey,
     ) -> Result<bool, RepositoryError> {

@@ -104,7 +104,7 @@ impl Resident {
         work: impl Future<Output = JobResult>,
     ) -> JobResult {
         let claim = loop {
-            match self.redis.claim_id(id).await? {
+            match self.redis.claim_id_unless_in_stream(id).await? {
                 Some(claim) => break claim,
                 // The claim failed, because an order that waits in Redis has the same id. Wait
                 // until that order is written to the database, and claim again. The database then

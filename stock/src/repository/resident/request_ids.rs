@@ -46,7 +46,7 @@ impl ResidentRedis {
 
     /// Claims an id. `None` if an order in the stream has it. Several requests can claim the same
     /// id at once, because the database's log lets only one of them apply.
-    pub(super) async fn claim_id(
+    pub(super) async fn claim_id_unless_in_stream(
         &self,
         id: &RequestId,
     ) -> Result<Option<IdClaim>, RepositoryError> {

@@ -40,7 +40,7 @@ pub(in crate::service) fn check_route(scope: Scope, request: &Request) -> Result
         Scope::Order if is_get => {
             READ_SCOPE_GET_ROUTES.contains(&route) || ORDER_SCOPE_EXTRA_GET_ROUTES.contains(&route)
         }
-        Scope::Order => method == Method::POST && changes_an_order(route, path),
+        Scope::Order => method == Method::POST && is_order_scope_post_route(route, path),
     };
     if is_allowed {
         return Ok(());
@@ -67,7 +67,7 @@ pub(in crate::service) fn check_basket_operations<'a>(
     Ok(())
 }
 
-fn changes_an_order(route: &str, path: &str) -> bool {
+fn is_order_scope_post_route(route: &str, path: &str) -> bool {
     if route == "/v1/operations" {
         return true;
     }

@@ -61,7 +61,8 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
         // Ignore a failure, which is expected for other users: only root may change an owner.
         let _ = inherit_owner(&copy, folder);
     }
-    let replaced = set_aside(&database).context("cannot set aside the existing database")?;
+    let replaced =
+        set_aside_if_exists(&database).context("cannot set aside the existing database")?;
     copy.persist(&database)?;
     sync_folder(&database)?;
     Ok(Restored { records, replaced })
@@ -127,7 +128,7 @@ async fn leave_wal_mode(database: &Path) -> anyhow::Result<()> {
 
 /// Links the database under a second name, and moves its side files to that name. The original name
 /// must never be missing, because an instance that started then would create an empty database.
-fn set_aside(database: &Path) -> io::Result<Option<PathBuf>> {
+fn set_aside_if_exists(database: &Path) -> io::Result<Option<PathBuf>> {
     let name = |number: u32| with_suffix(database, &format!(".replaced-{number}"));
     let mut number = 1;
     while name(number).exists() {

@@ -111,7 +111,8 @@ const ALIGN_EXPIRY_TIMES: Sql = Sql {
 /// The statements that write these holds.
 pub(in crate::store) fn statements_for(rows: &[HoldRow]) -> Vec<Statement<'static>> {
     let (new, old): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.hold.id.is_none());
-    let (locked, others): (Vec<_>, Vec<_>) = new.into_iter().partition(|row| is_only_locked(row));
+    let (locked, others): (Vec<_>, Vec<_>) =
+        new.into_iter().partition(|row| has_only_locked_units(row));
     let mut alike = BTreeMap::<_, Vec<_>>::new();
     for row in old {
         alike.entry(update_values(row)).or_default().push(row);
@@ -153,7 +154,7 @@ fn statement_for_rows(
     })
 }
 
-fn is_only_locked(row: &HoldRow) -> bool {
+fn has_only_locked_units(row: &HoldRow) -> bool {
     row.totals == Some(HoldTotals::default()) && row.hold.held.reserved == 0
 }
 

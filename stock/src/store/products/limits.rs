@@ -62,7 +62,7 @@ impl Transaction {
                 .await?;
             let stored = known.len();
             for hold in holds {
-                known.extend(limit_row_for_new_product(
+                known.extend(new_product_limit_row_if_stricter(
                     products[&hold.variant_id],
                     hold,
                     &known,
@@ -77,7 +77,7 @@ impl Transaction {
 
 /// The row that gives the hold's order its limit for a new product. `None` if the order already
 /// keeps the same or a smaller limit for that product. `known` has all rows of the customer.
-fn limit_row_for_new_product(
+fn new_product_limit_row_if_stricter(
     product_id: Id,
     hold: &HoldUnderPurchaseLimit,
     known: &[CustomerRow],

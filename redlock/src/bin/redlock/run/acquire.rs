@@ -30,7 +30,7 @@ enum WaitReason {
 
 /// Acquires the lock, and prints the reason if that takes long. Returns `None` if another client
 /// holds the lock and the command should be skipped.
-pub(crate) async fn acquire(
+pub(crate) async fn acquire_or_skip(
     redlock: &Redlock,
     target: &LockTarget<'_>,
     options: &Run,
@@ -148,7 +148,7 @@ async fn keep_explaining_wait(
                 explained = reason;
             }
         } else if explained != Some(WaitReason::Holder) {
-            let holders = match describe_holders(redlock, target).await {
+            let holders = match describe_holders_if_all_held(redlock, target).await {
                 Err(error) => return error,
                 Ok(holders) => holders.filter(|_| options.if_held == IfHeld::Wait),
             };
@@ -163,7 +163,7 @@ async fn keep_explaining_wait(
 
 /// Returns the holder of the lock, or the holders of all slots. Returns `None` if the lock or one
 /// of the slots may be free. Fails if every choice is blocked by a key that never expires.
-async fn describe_holders(
+async fn describe_holders_if_all_held(
     redlock: &Redlock,
     target: &LockTarget<'_>,
 ) -> Result<Option<String>, FatalError> {
@@ -254,7 +254,10 @@ async fn acquire_unless_held(
                 // The attempt has named no holder, so inspect the nodes, and skip the job if they
                 // show one. With an even number of nodes, an attempt can fail before it has seen
                 // the holder on a quorum.
-                if describe_holders(redlock, target).await?.is_some() {
+                if describe_holders_if_all_held(redlock, target)
+                    .await?
+                    .is_some()
+                {
                     return Ok(None);
                 }
                 if is_over {

@@ -122,7 +122,7 @@ impl ProcessTree {
         }
         // List the processes before sending the signal, so that processes which a signal handler
         // starts do not get it.
-        self.refresh_members();
+        self.try_refresh_members();
         let nested = members_signaled_by_nested_run(&self.members, signal);
         let has_nested = |group: &Pid| nested.iter().any(|member| member.group == *group);
         let whole_group = self.own_group.filter(|group| !has_nested(group));
@@ -151,7 +151,7 @@ impl ProcessTree {
 
     /// Returns a process that this one may not signal, because it belongs to another user.
     pub(crate) fn find_unsignalable_process(&mut self) -> Option<Pid> {
-        self.refresh_members();
+        self.try_refresh_members();
         let alive = self
             .members
             .iter()
@@ -227,7 +227,7 @@ impl ProcessTree {
         if self.source.is_none() {
             return self.own_group.is_none();
         }
-        self.refresh_members()
+        self.try_refresh_members()
             && self
                 .members
                 .iter()
@@ -236,7 +236,7 @@ impl ProcessTree {
 
     /// Whether a scan shows that none of the job's processes is running.
     pub(crate) fn is_stopped(&mut self) -> bool {
-        self.refresh_members()
+        self.try_refresh_members()
             && self
                 .members
                 .iter()
@@ -254,7 +254,7 @@ impl ProcessTree {
     /// later.
     pub(crate) fn remember_members_unless_adopting(&mut self) {
         if !self.adopts_orphans {
-            self.refresh_members();
+            self.try_refresh_members();
         }
     }
 
@@ -265,7 +265,7 @@ impl ProcessTree {
         let Some(command) = self.command.filter(is_leader) else {
             return false;
         };
-        if !self.refresh_members() {
+        if !self.try_refresh_members() {
             return false;
         }
         let stopped =
@@ -278,7 +278,7 @@ impl ProcessTree {
 
     /// Scans for the job's processes, and updates `members`. Returns false if processes cannot be
     /// listed.
-    fn refresh_members(&mut self) -> bool {
+    fn try_refresh_members(&mut self) -> bool {
         let Some(mut others) = self.source.and_then(ProcessListSource::processes) else {
             self.members.retain(|member| kill(member.pid, None).is_ok());
             return false;

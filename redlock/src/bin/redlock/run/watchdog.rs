@@ -195,7 +195,9 @@ impl JobWatcher {
         // killing the job is near, because the process scan is slow and must not delay SIGKILL.
         if self.state == JobState::Running
             && self.deadline.since(now) > HEARTBEAT_TIMEOUT
-            && let Some(pid) = self.permission.run_if_due(&mut self.processes, now)
+            && let Some(pid) = self
+                .permission
+                .find_unsignalable_if_due(&mut self.processes, now)
         {
             self.link.send(&Report::Forbidden(pid.as_raw())).await;
         }
@@ -317,7 +319,11 @@ impl SignalPermissionCheck {
     }
 
     /// Runs a check if one is due, and returns the process that it found, if any.
-    fn run_if_due(&mut self, processes: &mut ProcessTree, now: Moment) -> Option<Pid> {
+    fn find_unsignalable_if_due(
+        &mut self,
+        processes: &mut ProcessTree,
+        now: Moment,
+    ) -> Option<Pid> {
         self.due.take_if(|due| *due <= now)?;
         let found = processes.find_unsignalable_process();
         let interval = Moment::now()

@@ -50,7 +50,7 @@ pub(super) async fn connect_to_primary(
     loop {
         let reports = changes.borrow_and_update().clone();
         for vote in reports.iter().flatten().flatten() {
-            if let Some(number) = discovery.add_candidate(&vote.address) {
+            if let Some(number) = discovery.add_candidate_if_new(&vote.address) {
                 let address = vote.address.clone();
                 opening.push(async move { (number, open_primary(board, &address).await) });
             }
@@ -110,7 +110,7 @@ impl Candidate {
 impl Discovery<'_> {
     /// Adds a candidate for `address` and returns its index, or returns `None` if it already
     /// exists.
-    fn add_candidate(&mut self, address: &Address) -> Option<usize> {
+    fn add_candidate_if_new(&mut self, address: &Address) -> Option<usize> {
         if self
             .candidates
             .iter()
@@ -320,7 +320,7 @@ mod tests {
             grace_period: GracePeriod::new(began),
         };
         for (name, state) in ('a'..).zip(servers.chars()) {
-            let number = discovery.add_candidate(&address(name)).unwrap();
+            let number = discovery.add_candidate_if_new(&address(name)).unwrap();
             let opened = match state {
                 '?' => continue,
                 '-' => Err(NodeError::new(Cause::Refused, "")),

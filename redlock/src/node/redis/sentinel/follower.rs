@@ -164,7 +164,10 @@ impl VoteTracker {
         self.replica_query = None;
         self.checks_replicas = !is_unknown_or_forbidden_command(answer);
         let is_good = answer.as_ref().is_ok_and(introspect::has_live_replica);
-        match self.replicas.record_answer(is_good, now) {
+        match self
+            .replicas
+            .record_answer_and_get_trusted_until(is_good, now)
+        {
             Some(until) => self.status.confirm_until(until),
             // Try new connections to the Sentinels, because after a network cut those get through
             // sooner than the old ones.

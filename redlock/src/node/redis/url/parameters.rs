@@ -30,8 +30,8 @@ pub(super) fn check_for_conflicts_and_ignored(
         let is_understood = match (&*name, info.addr()) {
             ("protocol", _) => true,
             ("user" | "pass", ConnectionAddr::Unix(_)) => given == name,
-            ("db" | "database", _) => agrees_with_database(&name, &value, info)?,
-            ("ssl" | "tls", address) => agrees_with_scheme(&name, &value, address)?,
+            ("db" | "database", _) => is_database_parameter_understood(&name, &value, info)?,
+            ("ssl" | "tls", address) => is_tls_parameter_understood(&name, &value, address)?,
             _ => false,
         };
         if !is_understood {
@@ -44,7 +44,11 @@ pub(super) fn check_for_conflicts_and_ignored(
 
 /// Returns `true` if the parameter names the URL's database, and `false` if its value is not a
 /// number. Fails if it names another database.
-fn agrees_with_database(name: &str, value: &str, info: &ConnectionInfo) -> Result<bool, String> {
+fn is_database_parameter_understood(
+    name: &str,
+    value: &str,
+    info: &ConnectionInfo,
+) -> Result<bool, String> {
     let used = info.redis_settings().db();
     match value.trim().parse::<i64>() {
         Ok(named) if named != used => {
@@ -65,7 +69,11 @@ fn agrees_with_database(name: &str, value: &str, info: &ConnectionInfo) -> Resul
 
 /// Returns `true` if the parameter asks for nothing that the scheme lacks, and `false` if it is
 /// meaningless here. Fails if it asks for TLS on a plain TCP URL.
-fn agrees_with_scheme(name: &str, value: &str, address: &ConnectionAddr) -> Result<bool, String> {
+fn is_tls_parameter_understood(
+    name: &str,
+    value: &str,
+    address: &ConnectionAddr,
+) -> Result<bool, String> {
     match address {
         _ if value.is_empty() => Ok(false),
         _ if OFF_VALUES.contains(&value) => Ok(true),

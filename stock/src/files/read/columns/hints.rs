@@ -11,7 +11,7 @@ use super::headers::{
     may_name_locations, mentions_units,
 };
 use super::{AVAILABLE_COLUMN_NAME, ColumnRole, Columns, ImportMode};
-use crate::files::quoting::{quoted, shell_argument};
+use crate::files::quoting::{quoted, shell_argument_if_safe};
 use crate::files::read::number::may_be_units;
 
 /// How many columns an error suggests for the quantity.
@@ -32,30 +32,34 @@ const MAX_CHECKED_COLUMNS_PER_WARNING: usize = 20;
 impl Columns {
     /// The flag that gives a role to the column at this position. `None` if a shell would need
     /// escapes for it.
-    pub(crate) fn flag_to_assign_role(&self, role: ColumnRole, position: usize) -> Option<String> {
+    pub(crate) fn role_flag_if_shell_safe(
+        &self,
+        role: ColumnRole,
+        position: usize,
+    ) -> Option<String> {
         // A header may be wrapped in its cell, and `--column` ignores all white space.
         let header = self.headers[position]
             .replace("\r\n", " ")
             .replace('\n', " ");
-        let value = shell_argument(&format!("{}={header}", role.name()))?;
+        let value = shell_argument_if_safe(&format!("{}={header}", role.name()))?;
         Some(format!("--column {value}"))
     }
 
-    /// Like [`flag_to_assign_role`](Self::flag_to_assign_role), but with a placeholder for a header
-    /// that would need escapes.
+    /// Like [`role_flag_if_shell_safe`](Self::role_flag_if_shell_safe), but with a placeholder for
+    /// a header that would need escapes.
     pub(in crate::files::read) fn flag_or_placeholder(
         &self,
         role: ColumnRole,
         position: usize,
     ) -> String {
-        let flag = self.flag_to_assign_role(role, position);
+        let flag = self.role_flag_if_shell_safe(role, position);
         flag.unwrap_or_else(|| format!("--column {}=HEADER", role.name()))
     }
 
     /// Says how to read only the available units. `None` if no column can have them.
     pub(crate) fn advice_for_available_units(&self) -> Option<String> {
         if let Some(&position) = self.unassigned_with_header(AVAILABLE_HEADERS).first() {
-            let flag = self.flag_to_assign_role(ColumnRole::Quantity, position)?;
+            let flag = self.role_flag_if_shell_safe(ColumnRole::Quantity, position)?;
             return Some(format!("read only the available units with {flag}"));
         }
         // No header is known to mean "available units". The column that is read as the quantity may
@@ -69,7 +73,7 @@ impl Columns {
         .iter()
         .any(|headers| self.quantity_is_one_of(headers));
         let header = &self.headers[self.position(ColumnRole::Quantity).filter(|_| !is_known)?];
-        let value = shell_argument(&format!("{AVAILABLE_COLUMN_NAME}={header}"));
+        let value = shell_argument_if_safe(&format!("{AVAILABLE_COLUMN_NAME}={header}"));
         let value = value.unwrap_or_else(|| format!("{AVAILABLE_COLUMN_NAME}=HEADER"));
         Some(format!(
             "if {} has only the available units, use --column {value}",
@@ -170,8 +174,8 @@ impl Columns {
     /// The flags for the columns that may have stock levels.
     fn suggested_quantity_flags(&self) -> String {
         let likely = (0..self.headers.len()).filter(|at| may_have_units(&self.headers[*at]));
-        let flags =
-            likely.filter_map(|position| self.flag_to_assign_role(ColumnRole::Quantity, position));
+        let flags = likely
+            .filter_map(|position| self.role_flag_if_shell_safe(ColumnRole::Quantity, position));
         let flags: Vec<_> = flags.take(MAX_SUGGESTED_QUANTITY_COLUMNS).collect();
         if flags.is_empty() {
             return "--column quantity=HEADER".into();
@@ -179,7 +183,7 @@ impl Columns {
         flags.join(" or ")
     }
 
-    pub(super) fn find_on_hand_column(&self) -> Option<usize> {
+    pub(super) fn find_separate_on_hand_column(&self) -> Option<usize> {
         if self.quantity_is_one_of(COUNTED_UNITS_HEADERS)
             || self.quantity_is_one_of(STOCK_LEVEL_HEADERS)
         {

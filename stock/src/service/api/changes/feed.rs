@@ -150,7 +150,7 @@ impl HeadRead {
         let read = async {
             let Some(changes) = app
                 .inventory
-                .read_change_page(&page.after, &self.head)
+                .read_change_page_unless_pruned(&page.after, &self.head)
                 .await?
             else {
                 return Ok(None);

@@ -69,7 +69,7 @@ impl Drop for SlowRequestTimer<'_> {
         let took = now - self.started;
         if took >= SLOW_CHANGE_THRESHOLD
             && let Some(left_out) = self.log.limit.lock().admit_and_take_suppressed_count(now)
-            && let Some(timeline) = self.waits.timeline(now)
+            && let Some(timeline) = self.waits.timeline_if_recorded(now)
             && let Ok(runtime) = Handle::try_current()
         {
             let warning = log_slow_request(self.log.inventory.clone(), timeline, took, left_out);

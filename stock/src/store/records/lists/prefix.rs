@@ -74,7 +74,7 @@ impl SkuPrefixSearch<'_> {
 
 impl Store {
     /// Returns a page of records, or `None` if the cursor's record does not match the search.
-    pub(crate) async fn search_by_sku_prefix(
+    pub(crate) async fn search_by_prefix_if_cursor_matches(
         &self,
         search: &SkuPrefixSearch<'_>,
         cursor: Option<u64>,

@@ -108,7 +108,7 @@ impl HostChooser {
 
     /// How many hosts take writes. The nodes of a Galera cluster count as one.
     pub(super) fn primary_count(&self) -> usize {
-        BTreeSet::from_iter(self.hosts.iter().filter_map(Host::writer_origin)).len()
+        BTreeSet::from_iter(self.hosts.iter().filter_map(Host::origin_if_takes_writes)).len()
     }
 
     /// The hosts that take writes but must not be used, each with the reason.
@@ -138,7 +138,7 @@ impl HostChooser {
         self.hosts[host].note_check(check);
         // A server with two addresses looks like two servers if it restarts between their checks.
         if let Some((_, origin)) = &self.last_writer
-            && self.hosts[host].writer_origin().as_ref() == Some(origin)
+            && self.hosts[host].origin_if_takes_writes().as_ref() == Some(origin)
         {
             self.hosts[host].is_former_primary = false;
         }
@@ -152,9 +152,9 @@ impl HostChooser {
     /// cluster is a rival. Without this confirmation, the other host could be the result of a
     /// normal failover.
     fn mark_rivals_of_confirmed_writer(&mut self, writer: usize) {
-        let origin = self.hosts[writer].writer_origin();
+        let origin = self.hosts[writer].origin_if_takes_writes();
         for host in &mut self.hosts {
-            match host.writer_origin() {
+            match host.origin_if_takes_writes() {
                 Some(other) if Some(&other) == origin.as_ref() => host.clear_distrust(),
                 Some(_) => host.rivals = BTreeSet::from([writer]),
                 None => {}
@@ -184,7 +184,7 @@ impl HostChooser {
     /// Records `writer` as the chosen host, and distrusts the hosts that it was chosen over,
     /// because they will lack its changes.
     fn adopt_writer_and_distrust_others(&mut self, writer: usize) {
-        let Some(origin) = self.hosts[writer].writer_origin() else {
+        let Some(origin) = self.hosts[writer].origin_if_takes_writes() else {
             return;
         };
         if let Some((former, former_origin)) = self.last_writer.replace((writer, origin.clone())) {
@@ -358,7 +358,7 @@ impl HostChooser {
     /// Whether the last writer takes writes, and is still the same server. It may have restarted.
     fn last_writer_takes_writes(&self) -> bool {
         self.last_writer.as_ref().is_some_and(|(host, chosen)| {
-            let current = self.hosts[*host].writer_origin();
+            let current = self.hosts[*host].origin_if_takes_writes();
             current.is_some_and(|current| current.name == chosen.name)
         })
     }

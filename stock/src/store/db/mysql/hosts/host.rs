@@ -55,7 +55,7 @@ pub(super) struct Host {
 
 impl Host {
     pub(super) fn note_check(&mut self, check: CheckResult) {
-        let was_writer = self.writer_origin().is_some();
+        let was_writer = self.origin_if_takes_writes().is_some();
         self.responds = false;
         match check {
             CheckResult::Responded(report) => self.note_response(report, was_writer),
@@ -108,7 +108,7 @@ impl Host {
     }
 
     /// The host's origin, or `None` unless it currently takes writes.
-    pub(super) fn writer_origin(&self) -> Option<WriteOrigin> {
+    pub(super) fn origin_if_takes_writes(&self) -> Option<WriteOrigin> {
         let report = self.report.as_ref().filter(|_| self.responds)?;
         (report.status.role == Role::Writer).then(|| report.origin())
     }

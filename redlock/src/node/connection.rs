@@ -7,7 +7,7 @@
 //! # The life of a request
 //!
 //! 1. [`Connection::send`] takes a slot in the [backlog], and puts the request into the channel as
-//!    a [`Pending`].
+//!    a [`PendingRequest`].
 //! 2. The [worker] connects, making [attempts] that each have a timeout. Requests wait in its
 //!    [inbox], or fail immediately during an outage.
 //! 3. The [exchange] of an open connection checks that the node may apply the request. It sends all

@@ -175,13 +175,14 @@ pub(super) fn decode_info_unless_forbidden(value: &Value) -> Result<Option<NodeI
             .and_then(|bytes| bytes.parse().ok())
             .filter(|bytes| *bytes > 0),
         clock_ahead_ms: unix_micros.map(millis_ahead_of_local_clock),
-        max_ttl: decode_others_max_ttl(max_ttl),
+        max_ttl: decode_reported_max_ttl(max_ttl),
         unix_micros,
     }))
 }
 
-/// Decodes the longest `max_ttl` of other clients. `None` if the user may not use its key.
-fn decode_others_max_ttl(value: &Value) -> Option<Duration> {
+/// Decodes the longest `max_ttl` that any client has reported. `None` if the user may not use its
+/// key.
+fn decode_reported_max_ttl(value: &Value) -> Option<Duration> {
     match (value, split_into_replies(value, 1).as_deref()) {
         (Value::Nil, _) => None,
         (_, Some([Value::Int(millis)])) => decode_ttl(*millis),

@@ -247,11 +247,11 @@ impl Session for RedisSession {
             }
             Dialect::Resp3 | Dialect::Resp2 => {
                 match self.send_handshake(script::load_command(), max_ttl).await {
-                    (loaded, info) if is_unknown_or_forbidden_command(&loaded) => {
+                    (loaded, info) if is_lasting_rejection(&loaded) => {
                         let (evaluated, later_info) = self
                             .send_handshake(script::eval_load_command(), max_ttl)
                             .await;
-                        if is_unknown_or_forbidden_command(&evaluated) {
+                        if is_lasting_rejection(&evaluated) {
                             (loaded, info)
                         } else {
                             (evaluated, later_info)
@@ -397,8 +397,9 @@ impl Session for RedisSession {
 /// The response to one command.
 type CallResult = Result<Value, CallError>;
 
-/// Whether the server lacks the command, or the user may not run it.
-pub(super) fn is_unknown_or_forbidden_command(response: &CallResult) -> bool {
+/// Whether a retry would be rejected too, for example because the server lacks the command, or the
+/// user may not run it.
+pub(super) fn is_lasting_rejection(response: &CallResult) -> bool {
     matches!(response, Err(CallError::Rejected(error)) if error.is_lasting())
 }
 
@@ -437,8 +438,7 @@ impl RedisSession {
         );
         Some(async move {
             let (subscribed, _, published) = trying.await;
-            !is_unknown_or_forbidden_command(&subscribed)
-                && !is_unknown_or_forbidden_command(&published)
+            !is_lasting_rejection(&subscribed) && !is_lasting_rejection(&published)
         })
     }
 

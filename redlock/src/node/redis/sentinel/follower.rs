@@ -19,7 +19,7 @@ use crate::node::connection::{Call, CallError};
 use crate::node::primary::{CONFIRMATION_TTL, Primary, PrimaryStatus};
 use crate::node::redis::grace_period::{CLIENT_PAUSE_THRESHOLD, TIME_CHECK_INTERVAL};
 use crate::node::redis::introspect;
-use crate::node::redis::session::{CommandSender, is_unknown_or_forbidden_command};
+use crate::node::redis::session::{CommandSender, is_lasting_rejection};
 
 /// Tracks the Sentinels' votes for the server of one connection.
 pub(super) struct VoteTracker {
@@ -162,7 +162,7 @@ impl VoteTracker {
 
     fn record_replica_answer(&mut self, answer: &Result<Value, CallError>, now: Moment) {
         self.replica_query = None;
-        self.checks_replicas = !is_unknown_or_forbidden_command(answer);
+        self.checks_replicas = !is_lasting_rejection(answer);
         let is_good = answer.as_ref().is_ok_and(introspect::has_live_replica);
         match self
             .replicas

@@ -27,7 +27,7 @@ pub(super) const MAX_IDLE_WITHOUT_PING: Duration = Duration::from_secs(1);
 pub(super) struct HostPools {
     transactions: Connections,
     reads: Connections,
-    /// See [`ServerStatus::identity`].
+    /// See [`ServerStatus::database_identity`].
     pub(super) identity: String,
 }
 

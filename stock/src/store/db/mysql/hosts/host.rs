@@ -59,8 +59,8 @@ impl Host {
         self.responds = false;
         match check {
             CheckResult::Responded(report) => self.note_response(report, was_writer),
-            CheckResult::Failed => self.note_no_response(WriteState::Possible),
-            CheckResult::Stopped => self.note_no_response(WriteState::Interrupted),
+            CheckResult::Failed => self.note_no_usable_response(WriteState::Possible),
+            CheckResult::Stopped => self.note_no_usable_response(WriteState::Interrupted),
         }
     }
 
@@ -70,7 +70,7 @@ impl Host {
                 self.writing = WriteState::Possible;
                 self.replication = report.replication;
             }
-            Role::NotSynced => self.note_no_response(WriteState::Possible),
+            Role::NotSynced => self.note_no_usable_response(WriteState::Possible),
             Role::ReadOnly => {
                 if was_writer {
                     self.writing = WriteState::SteppedDown;
@@ -89,7 +89,7 @@ impl Host {
         self.responds = true;
     }
 
-    fn note_no_response(&mut self, writing: WriteState) {
+    fn note_no_usable_response(&mut self, writing: WriteState) {
         self.writing = writing;
         self.was_replica = false;
     }

@@ -157,7 +157,7 @@ impl Shared {
         }
         keys.iter().for_each(|key| {
             self.largest_tokens
-                .update(key, |seen| seen.max(Some(token)))
+                .update(key, |seen| seen.max(Some(token)));
         });
     }
 

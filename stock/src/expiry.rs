@@ -209,7 +209,7 @@ impl PassProgress {
         let changed = [Code::HoldChanged, Code::HoldNotFound, Code::RequestConflict];
         match result.map_err(JobError::into_repository_error) {
             Ok(answer) if !answer.replayed => {
-                add_holds_to_total_and_metric(&mut self.report.expired, job, "expired")
+                add_holds_to_total_and_metric(&mut self.report.expired, job, "expired");
             }
             Err(error) if !changed.contains(&error.code()) => {
                 add_holds_to_total_and_metric(&mut self.report.failed, job, "failed");

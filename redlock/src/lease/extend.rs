@@ -47,7 +47,7 @@ impl Lease {
         }
         let elapsed = nodes.clock.now().since(start);
         let count = |outcome| {
-            metrics::increment_counter("redlock_renewals_total", Some(("outcome", outcome)), 1)
+            metrics::increment_counter("redlock_renewals_total", Some(("outcome", outcome)), 1);
         };
         match (
             extension_outcome(&snapshot),

@@ -214,7 +214,7 @@ impl Redlock {
             // the notice is missing on a cluster, because no permission would enable it there.
             TrialResult::LockedWithoutNotice if findings.status.hides_restarts => {}
             TrialResult::LockedWithoutNotice => {
-                problems.push(NO_RELEASE_NOTICES_WARNING.to_owned())
+                problems.push(NO_RELEASE_NOTICES_WARNING.to_owned());
             }
             TrialResult::Failed(_) | TrialResult::Locked | TrialResult::NotTried => {}
         }

@@ -227,7 +227,7 @@ impl Cached {
             }
             Err(JobError::Rejected { records, .. }) => self.cache_if_changed(records, stamp),
             Err(JobError::Error(RepositoryError::OutcomeUnknown { .. })) => {
-                self.invalidate_now_and_later(keys)
+                self.invalidate_now_and_later(keys);
             }
             Err(_) => {}
         }

@@ -250,7 +250,7 @@ fn apply_to_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejec
         }
         OrderKind::Replace { .. } => draft.replace_cart(order)?,
         OrderKind::Move { lines, .. } if lines.is_empty() => {
-            move_or_extend_all_holds(draft, order)?
+            move_or_extend_all_holds(draft, order)?;
         }
         OrderKind::Move { .. } | OrderKind::Return { .. } => draft.move_lines(order)?,
         OrderKind::Extend { .. } => move_or_extend_all_holds(draft, order)?,

@@ -44,7 +44,7 @@ impl Replay {
     ) {
         match &mut self.script {
             ScriptState::Loaded => {
-                self.script = ScriptState::Missing(requests.into_iter().collect())
+                self.script = ScriptState::Missing(requests.into_iter().collect());
             }
             ScriptState::Missing(again) => again.extend(requests),
         }

@@ -327,7 +327,7 @@ impl<'a> Supervisor<'a> {
         match self.terminal.handle_command_stop(command, signal) {
             CommandStopReaction::Nothing => {}
             CommandStopReaction::Continue => {
-                self.watchdog.signal_job(Signal::SIGCONT, Reach::All).await
+                self.watchdog.signal_job(Signal::SIGCONT, Reach::All).await;
             }
             CommandStopReaction::StopOwnGroup => {
                 self.suspend_job(signal, Reach::All).await?;

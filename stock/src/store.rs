@@ -208,7 +208,7 @@ pub enum Creation {
     Existing(StockRecord),
 }
 
-/// A lock that only one instance can hold at a time: see [`Store::try_hold_expiry_lock`]. It is
+/// A lock that only one instance can hold at a time: see [`Store::expiry_lock`]. It is
 /// released when its connection closes, including on drop.
 #[derive(Debug)]
 pub struct DatabaseLock(Option<MySqlConnection>);

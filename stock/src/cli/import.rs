@@ -69,7 +69,7 @@ impl Import {
         } else {
             command_inventory::open_read_only(&settings).await?
         };
-        let status = self.import(&inventory, &file).await;
+        let status = self.preview_or_apply(&inventory, &file).await;
         inventory.close().await;
         status
     }
@@ -90,7 +90,11 @@ impl Import {
         self.file.display().to_string()
     }
 
-    async fn import(&self, inventory: &Inventory, file: &StockFile) -> anyhow::Result<ExitCode> {
+    async fn preview_or_apply(
+        &self,
+        inventory: &Inventory,
+        file: &StockFile,
+    ) -> anyhow::Result<ExitCode> {
         let mut signals = Signals::listen()?;
         let mut screen = Screen::new(file, &self.settings.database()?, self.options.absent)?;
         let survey =

@@ -246,12 +246,12 @@ impl CommitLoop {
                 continue;
             }
             match self.admit(&queued, &mut leases, now) {
-                Admission::WaitsForLease { since }
+                Admission::Waiting { since }
                     if is_forwarded && now >= since + FORWARDED_LEASE_WAIT_TIMEOUT =>
                 {
                     queued.finish(Err(ConflictCause::NotStartedInTime.into()));
                 }
-                Admission::WaitsForLease { .. } => {
+                Admission::Waiting { .. } => {
                     queued.job.waits.begin(Wait::Lease);
                     self.waiting.push(queued);
                 }

@@ -94,7 +94,7 @@ impl Sender {
             SendOutcome::NoReply => None,
         };
         if matches!(&result, Some(Ok(full)) if !full.replayed) {
-            self.store().note_forwarded_commit();
+            self.store().note_that_disk_has_space();
         }
         if result.is_some() {
             return result;

@@ -52,8 +52,10 @@ impl Store {
     }
 
     /// Notes that the writer has committed a forwarded change, so the database has space.
-    pub(crate) fn note_forwarded_commit(&self) {
-        self.transactions.commit_tracker().note_forwarded_commit();
+    pub(crate) fn note_that_disk_has_space(&self) {
+        self.transactions
+            .commit_tracker()
+            .note_that_disk_has_space();
     }
 
     /// Fails if the server rejects writes. Makes a trial commit if no recent commit shows that

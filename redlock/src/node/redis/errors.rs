@@ -8,10 +8,10 @@ use super::url::without_secret;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{CallError, ConnectStep};
 
-/// Classifies the error of a whole call. If the connection `is_routed`, `MOVED` is temporary,
-/// because the next call will find the right server.
-pub(super) fn classify_call_error(error: &RedisError, is_routed: bool) -> CallError {
-    let failure = to_redacted_node_error(error, None, is_routed);
+/// Classifies the error of a whole call. If the connection `is_cluster_routed`, `MOVED` is
+/// temporary, because the next call will find the right server.
+pub(super) fn classify_call_error(error: &RedisError, is_cluster_routed: bool) -> CallError {
+    let failure = to_redacted_node_error(error, None, is_cluster_routed);
     match error.code() {
         Some("NOSCRIPT") => CallError::UnknownScript,
         _ if error.is_io_error()
@@ -43,7 +43,7 @@ fn is_response_truncated(error: &RedisError) -> bool {
 pub(super) fn to_redacted_node_error(
     error: &RedisError,
     secret: Option<&str>,
-    is_routed: bool,
+    is_cluster_routed: bool,
 ) -> NodeError {
     if is_response_truncated(error) {
         return NodeError::new(Cause::Refused, "a response was cut off");
@@ -53,7 +53,7 @@ pub(super) fn to_redacted_node_error(
         _ if is_cross_slot(error) => {
             Some("on a cluster, names of one lock need a common hash tag: `{7}:a` and `{7}:b`")
         }
-        Some("MOVED") if !is_routed => Some("the server is only one part of a cluster"),
+        Some("MOVED") if !is_cluster_routed => Some("the server is only one part of a cluster"),
         _ => None,
     };
     let mut failure = server_error(cause_of_error(error), text);

@@ -45,7 +45,7 @@ pub(super) struct RedisSession {
     subscriber: Option<MultiplexedConnection>,
     events: UnboundedReceiver<PushInfo>,
     limits: CallLimits,
-    is_routed: bool,
+    is_cluster_routed: bool,
     /// Whether the connection is known to lead to several shards.
     is_sharded: Arc<AtomicBool>,
     /// The address of the server. `None` for a whole cluster.
@@ -98,7 +98,7 @@ impl RedisSession {
         })?;
         Ok(Self {
             send: command_sender(connection.clone(), info.addr()),
-            is_routed: false,
+            is_cluster_routed: false,
             is_sharded: Arc::default(),
             address: Some(info.addr().clone()),
             subscriber: (dialect == Dialect::Resp3).then_some(connection),
@@ -136,7 +136,7 @@ impl RedisSession {
         tasks.spawn(upkeep(Arc::clone(&is_sharded)));
         Self {
             send: Arc::new(send),
-            is_routed: true,
+            is_cluster_routed: true,
             is_sharded,
             address: None,
             subscriber: None,
@@ -188,7 +188,7 @@ impl RedisSession {
 
     /// Whether the connection leads to a whole cluster.
     pub(super) fn is_cluster_routed(&self) -> bool {
-        self.is_routed
+        self.is_cluster_routed
     }
 }
 
@@ -234,7 +234,7 @@ impl Session for RedisSession {
         &mut self,
         max_ttl: Option<Duration>,
     ) -> Result<Option<NodeInfo>, NodeError> {
-        if self.is_routed {
+        if self.is_cluster_routed {
             // On a cluster, only check the permissions. `SCRIPT LOAD` would need every shard to be
             // healthy, so each shard gets the script with its first call instead.
             self.missing_permission = permissions::probe_required_commands(&*self.send).await;

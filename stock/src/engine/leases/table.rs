@@ -57,7 +57,7 @@ pub(in crate::engine) enum Admission {
     UnderLease(Lease),
     WithoutLease,
     /// The job waits for its lease, which was requested at `since`.
-    WaitsForLease {
+    Waiting {
         since: Instant,
     },
 }
@@ -115,9 +115,7 @@ impl LeaseTable {
         }
         let has_quorum = self.no_quorum_until.is_none();
         match self.records.get(&key) {
-            Some(&LeaseState::Requested { since }) if has_quorum => {
-                Admission::WaitsForLease { since }
-            }
+            Some(&LeaseState::Requested { since }) if has_quorum => Admission::Waiting { since },
             _ => Admission::WithoutLease,
         }
     }

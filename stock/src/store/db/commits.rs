@@ -139,7 +139,7 @@ impl CommitTracker {
     }
 
     /// Notes that another instance has committed a change for this one.
-    pub(in crate::store) fn note_forwarded_commit(&self) {
+    pub(in crate::store) fn note_that_disk_has_space(&self) {
         let mut state = self.0.state.lock();
         if let CommitHealth::Full(_) = state.health {
             state.health = CommitHealth::Finished(Instant::now());

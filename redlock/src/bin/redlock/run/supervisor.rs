@@ -390,7 +390,7 @@ impl<'a> Supervisor<'a> {
                 .await;
         }
         self.terminate_rest_at =
-            Some(Moment::now().after(self.timing.leftover_process_sigterm_delay()));
+            Some(Moment::now().after(self.timing.leftover_sigterm_delay_after_signal()));
     }
 
     /// Returns how the job ended, or `None` while the lock must still be held.

@@ -62,7 +62,7 @@ impl JobTiming {
     /// Returns how long the remaining processes may run after a signal has killed the command,
     /// before they get SIGTERM. Most of them are already exiting because of the same signal, and
     /// `--grace 0` must not cut that short.
-    pub(super) fn leftover_process_sigterm_delay(self) -> Duration {
+    pub(super) fn leftover_sigterm_delay_after_signal(self) -> Duration {
         self.grace.max(DEFAULT_GRACE_PERIOD)
     }
 

@@ -9,7 +9,7 @@ use crate::clock::Moment;
 use crate::failpoint::planted;
 
 /// How long a restarted node is kept from voting on new locks. During this period, requests for new
-/// locks fail on that node with [`Cause::Quarantined`](crate::Cause::Quarantined), but it still
+/// locks fail on that node with `Cause::Quarantined`, but it still
 /// accepts renewals and releases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]

@@ -122,7 +122,10 @@ async fn run_rejects_invalid_slots_or_owner_options_with_the_allowed_values() {
         (&["a", "--slots", "65"], &["--slots", "'65'", "1 to 64"]),
         (&["a", "--slots", "-1"], &["--slots", "'-1'", "1 to 64"]),
         (&["a", "--slots", "many"], &["--slots", "'many'", "1 to 64"]),
-        (&["a", "b", "--slots", "2"], &["--slots", "2 names", "one"]),
+        (
+            &["a", "b", "--slots", "2"],
+            &["--slots", "got 2", "one name"],
+        ),
         (&["", "--slots", "2"], &["--slots", "empty"]),
         (&["a", "--slots", "2", "--shared"], &["--slots", "--shared"]),
         (

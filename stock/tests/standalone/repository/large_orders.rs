@@ -52,7 +52,7 @@ async fn an_order_locks_at_most_500_records_and_moves_at_most_1000() {
         repository.apply(basket).await.unwrap();
     }
     let error = send(Verb::Unlock).await.unwrap_err().to_string();
-    for part in ["1001 records in order", "at most 1000", "Baskets"] {
+    for part in ["1001 records in order", "at most 1000", "Use baskets"] {
         assert!(error.contains(part), "{error}");
     }
 }

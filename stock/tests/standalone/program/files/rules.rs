@@ -29,7 +29,7 @@ async fn duplicate_import_rows_get_a_warning_or_are_summed_with_repeats_add() {
     assert_eq!(shop.levels().await, levels(&[("MUG", 6), ("PEN", 2)]));
     let huge = "sku,qty\nA,9007199254740991\nA,1\n";
     let said = shop.import(huge, &ADD).await;
-    said.complains("invalid: line 2", "the sum of the rows");
+    said.complains("invalid: line 2", "the sum of this record's rows");
 }
 
 #[tokio::test]

@@ -147,7 +147,7 @@ spec:
           ports:
             - { name: redis, containerPort: 6379 }
           # A node is ready when it votes. So neither an update nor the drain of a machine takes the next node before that.
-          # Redis counts whole seconds, which adds two to the quarantine. With a STOCK_LOCK_TTL above 10, wait for that
+          # Redis counts whole seconds, which adds two to the restart guard. With a STOCK_LOCK_TTL above 10, wait for that
           # time and four seconds.
           readinessProbe:
             exec:
@@ -167,7 +167,7 @@ metadata:
   name: lock-node
 spec:
   clusterIP: None
-  # Instances connect to a node during its quarantine.
+  # Instances connect to a node during its restart guard.
   publishNotReadyAddresses: true
   selector: { app: lock-node }
   ports:

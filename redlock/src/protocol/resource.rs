@@ -306,8 +306,8 @@ pub(crate) fn waiting_writer_keys<T: FromIterator<String>>(keys: &[String]) -> T
         .collect()
 }
 
-/// Returns the part of a lock's `value` that identifies its holder. For a shared lock, this is the
-/// same whoever the readers are.
+/// Returns the part of a lock's `value` that identifies its holder. For a shared lock, it does not
+/// depend on which readers hold the lock.
 pub(crate) fn holder_id(value: &[u8]) -> &[u8] {
     match value.strip_prefix(SHARED_LOCK_PREFIX.as_bytes()) {
         Some([b'\n', ..]) => SHARED_LOCK_PREFIX.as_bytes(),

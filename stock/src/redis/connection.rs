@@ -143,7 +143,7 @@ async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
 }
 
 /// Removes the command's arguments from an error. A server echoes the arguments of a command that
-/// it does not know, and those of the login include the password.
+/// it does not know, and the login's arguments include the password.
 fn strip_command_arguments(error: RedisError) -> RedisError {
     match error
         .detail()

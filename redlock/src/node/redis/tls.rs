@@ -48,7 +48,7 @@ pub(super) struct TlsSettings {
 struct Credentials {
     /// The PEM data that the other fields were parsed from.
     pem: Option<Arc<TlsCertificates>>,
-    /// The CA certificates to trust. `None` means those of the system.
+    /// The CA certificates to trust. `None` means the system's certificates.
     roots: Option<Arc<RootCertStore>>,
     identity: Option<Arc<CertifiedKey>>,
 }

@@ -70,7 +70,7 @@ pub(super) const EXPECTED_STOCK_HEADERS: &[&str] = &["expected", "expectedstock"
 /// Headers that identify a file from `stock export`, even if some columns were deleted.
 pub(super) const EXPORT_HEADERS: &[&str] = &["availablestock", "lockedstock", "reservedstock"];
 
-/// [`EXPORT_HEADERS`] without `Reserved stock`, which other systems write beside their sellable
+/// [`EXPORT_HEADERS`] without `Reserved stock`, which other systems write next to their sellable
 /// units.
 pub(super) const EXPORT_ONLY_HEADERS: &[&str] = &["availablestock", "lockedstock"];
 

@@ -72,6 +72,8 @@ pub(crate) enum FailureKind {
     UnknownCommand,
     /// A sharded server rejected the call because of the slots of its keys.
     WrongSlots,
+    /// The node is, or seems to be, a proxy that shards keys over several servers.
+    ShardingProxy,
     /// A Sentinel does not know the service.
     UnknownService,
     /// The server belongs to a different cluster from the one that the client uses.
@@ -117,7 +119,7 @@ impl NodeFailure {
 
     /// Whether the node is under the restart guard because it started, rather than because of a
     /// failover.
-    pub(super) fn has_just_started(&self) -> bool {
+    pub(crate) fn has_just_started(&self) -> bool {
         matches!(self.cause, Cause::Quarantined { .. }) && self.kind != FailureKind::RecentFailover
     }
 

@@ -106,8 +106,9 @@ impl Redlock {
     /// Checks that every node is fit for locking, and returns warnings that tell you what to fix.
     ///
     /// It first looks at each node's role, version, `run_id`, persistence, eviction policy, memory
-    /// and clock. It then tries a lock on a short-lived key, which reveals missing permissions,
-    /// missing release notices, cluster shards, and nodes that exceed the node timeout. With
+    /// and clock. It then tries locks on short-lived keys, which reveals missing permissions,
+    /// missing release notices, cluster shards, proxies that shard, and nodes that exceed the node
+    /// timeout. With
     /// Sentinel, it also checks the conditions for [staying safe across a failover](crate::safety).
     ///
     /// It waits up to two seconds longer than the node timeout for connections to be established,
@@ -181,10 +182,16 @@ impl Redlock {
             Ok(info) => info.as_ref(),
         };
         let mut problems = Vec::new();
-        if let Some(rejection) = &findings.rejection {
-            problems.push(format!("does not vote: {}", rejection.reason()));
+        match &findings.rejection {
+            // This reason already says that the node does not vote.
+            Some(rejection) if rejection.has_just_started() => problems.push(rejection.reason()),
+            Some(rejection) => problems.push(format!("does not vote: {}", rejection.reason())),
+            None => {}
         }
         match &findings.outcome {
+            TrialResult::Failed(failure) if failure.kind == FailureKind::ShardingProxy => {
+                problems.push(format!("must not be used: {}", failure.detail));
+            }
             TrialResult::Failed(failure) if failure.cause == Cause::Timeout => {
                 let detail = &failure.detail;
                 problems.push(format!("does not vote, because it is too slow: {detail}"));

@@ -6,7 +6,7 @@ use testkit::{RedisBuilder, RedisServer, Reply};
 
 use crate::support::over;
 
-/// Runs the tests of a node, and takes a lock twice.
+/// Runs the tests of a node, takes a lock twice, and checks that `preflight` passes.
 pub(crate) async fn keeps_the_rules(server: &RedisServer) {
     conformance(RedisNode::open(&server.url()).unwrap()).await;
     let redlock = over(std::slice::from_ref(server)).build().unwrap();
@@ -14,6 +14,8 @@ pub(crate) async fn keeps_the_rules(server: &RedisServer) {
     let token = guard.fence();
     guard.release().await.unwrap();
     assert!(redlock.lock("order:42").await.unwrap().fence() > token);
+    let preflight = redlock.preflight().await;
+    assert!(preflight.has_quorum(), "{preflight}");
 }
 
 pub(crate) async fn in_container(image: &'static str, program: &'static str) -> RedisServer {

@@ -1,5 +1,7 @@
 //! Takes a trial lock on each node, using a short-lived key.
 
+mod sharding;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -69,6 +71,7 @@ impl TrialLock<'_> {
         trial.fail_duplicate_nodes(reports).await;
         trial.lock_and_release().await;
         trial.find_forbidden_keys().await;
+        trial.fail_sharding_proxies().await;
         for (node, failure) in failed_shards {
             let outcome = &mut trial.outcomes[node];
             if matches!(
@@ -327,11 +330,14 @@ async fn find_duplicate_nodes(
 }
 
 fn random_claim(shared: &Shared) -> Arc<Claim> {
-    let key = new_lock_value(
+    shared.new_claim(&Arc::from([random_key(shared)]), Access::Exclusive, None)
+}
+
+fn random_key(shared: &Shared) -> String {
+    new_lock_value(
         &trial_key_prefix(shared),
         shared.nodes.rng.lock_value_bytes(),
-    );
-    shared.new_claim(&Arc::from([key]), Access::Exclusive, None)
+    )
 }
 
 pub(super) fn trial_key_prefix(shared: &Shared) -> String {

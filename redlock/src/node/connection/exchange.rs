@@ -141,6 +141,12 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             && !self.server_has_enough_work()
     }
 
+    /// Whether several requests may travel in one call. A server with hash slots would reject such
+    /// a call. A proxy that shards would put its keys where no other client looks for them.
+    fn may_share_calls(&self) -> bool {
+        !self.session.may_route_by_first_key() && !self.state.known.lock().has_slots
+    }
+
     /// Abandons this connection because it is silent while the node responds on another one.
     /// Returns the same kind of error as a closed connection, so that the requests in flight are
     /// sent again.
@@ -207,7 +213,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     /// This only yields to the runtime once, and never waits for a response. An idle connection
     /// does not yield at all.
     async fn yield_for_batch(&mut self, first: Option<PendingRequest>) -> Option<PendingRequest> {
-        if self.in_flight.is_empty() || self.state.is_cluster || self.state.known.lock().has_slots {
+        if self.in_flight.is_empty() || self.state.is_cluster || !self.may_share_calls() {
             return first;
         }
         // Keep the request in the inbox meanwhile, so that it is not lost if the worker gives up
@@ -224,11 +230,10 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         if self.state.is_cluster {
             return self.send_in_lanes(next, max_keys);
         }
-        let has_slots = self.state.known.lock().has_slots;
         let max_keys = match self.requests_per_overlapping_call() {
             Some(share) => share.min(max_keys),
-            None if has_slots => 1,
-            None => max_keys,
+            None if self.may_share_calls() => max_keys,
+            None => 1,
         };
         let mut requests = Vec::with_capacity(max_keys.min(1 + self.inbox.len()));
         let mut keys = 0;

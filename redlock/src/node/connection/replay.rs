@@ -4,10 +4,13 @@
 //! loaded.
 
 use super::PendingRequest;
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 
 /// How many times in a row a server may lose the script before its connection is closed.
 const MAX_CONSECUTIVE_RELOADS: u32 = 20;
+
+const SCRIPT_LOST_MESSAGE: &str = "the node keeps losing the lock script, so it is probably a \
+    proxy that shards keys over several servers; a proxy must front a single server";
 
 /// Whether the script must be loaded, and what to send then.
 #[derive(Default)]
@@ -54,8 +57,11 @@ impl Replay {
     pub(super) fn count_reload(&mut self) -> Result<(), NodeError> {
         self.reloads += 1;
         if self.reloads > MAX_CONSECUTIVE_RELOADS {
-            let detail = "the server keeps losing the lock script";
-            return Err(NodeError::new(Cause::Protocol, detail));
+            // NOTE: do not get around this by loading the script on every server behind a proxy.
+            // The missing script is all that stops older clients there, which share calls. Do not
+            // retry with `EVAL` either, because a release in flight could overtake its acquire.
+            let error = NodeError::new(Cause::Protocol, SCRIPT_LOST_MESSAGE);
+            return Err(error.with_kind(FailureKind::ShardingProxy));
         }
         Ok(())
     }

@@ -86,6 +86,12 @@ pub(crate) trait Session: Send {
         true
     }
 
+    /// Whether the other end may be a proxy that sends a whole call to the server of its first
+    /// key.
+    fn may_route_by_first_key(&self) -> bool {
+        false
+    }
+
     /// Returns why calls leave out the server's floor, if the last [`handshake`](Self::handshake)
     /// has found that they must.
     fn without_floor(&self) -> Option<LongCountersReason> {

@@ -293,6 +293,12 @@ impl Session for RedisSession {
         self.publishes
     }
 
+    fn may_route_by_first_key(&self) -> bool {
+        // Every known proxy that shards either rejects RESP3, or says in its `INFO` that it has
+        // hash slots. No ACL can forbid `HELLO`, so a real server does not end up here.
+        self.dialect != Dialect::Resp3
+    }
+
     fn missing_permission(&self) -> Option<NodeError> {
         self.missing_permission.clone()
     }

@@ -42,6 +42,9 @@ async fn preflight_shows_which_nodes_vote() {
         text.starts_with("0 of 3 nodes vote: no lock can be taken\n"),
         "{text}"
     );
+    for warning in text.lines().skip(1) {
+        assert_eq!(warning.matches("does not vote").count(), 1, "{warning}");
+    }
     let remaining = |value: &Value| {
         value["nodes"][0]["ineligible"]["remaining_ms"]
             .as_u64()

@@ -1,9 +1,13 @@
 //! `preflight` names what could lose locks, and changes no lock.
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use redlock::Redlock;
-use testkit::{PATIENCE, RedisCluster, RedisServer, eventually};
+use testkit::{Delivery, PATIENCE, Proxy, RedisCluster, RedisServer, eventually};
 
 use crate::support::{
     NODE_TIMEOUT, SECOND, command, connected, logs, millis, over, unguarded, warm_up,
@@ -94,4 +98,25 @@ async fn preflight_and_the_log_do_not_blame_permissions_for_missing_cluster_info
         );
         assert!(!said.contains("permi"), "{said}");
     }
+}
+
+#[tokio::test]
+async fn preflight_does_not_mistake_keys_that_vanish_during_its_trial_for_sharding() {
+    let server = RedisServer::start().await.unwrap();
+    let (address, has_flushed) = (server.addr(), Arc::new(AtomicBool::new(false)));
+    let in_hook = Arc::clone(&has_flushed);
+    let proxy = Proxy::with_hook(address, move |_, bytes| {
+        let is_read = String::from_utf8_lossy(bytes).contains("inspect 1 ");
+        if is_read && !in_hook.swap(true, Ordering::SeqCst) {
+            let mut admin = TcpStream::connect(address).unwrap();
+            admin.write_all(b"FLUSHALL\r\n").unwrap();
+            admin.read_exact(&mut [0; 5]).unwrap();
+        }
+        Delivery::Whole
+    });
+    let proxy = proxy.await;
+    let url = format!("redis://{}", proxy.addr());
+    let preflight = unguarded().nodes([url]).build().unwrap().preflight().await;
+    assert_eq!(preflight.warnings, [""; 0]);
+    assert!(has_flushed.load(Ordering::SeqCst));
 }

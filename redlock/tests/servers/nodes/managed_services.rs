@@ -84,6 +84,7 @@ async fn a_sharded_database_causes_no_crossslot_errors_after_the_first_batch() {
     let errors = command(&server, &["INFO", "errorstats"]).await;
     assert!(!errors.text().unwrap().contains("CROSSSLOT"), "{errors:?}");
 
+    assert_eq!(redlock.preflight().await.warnings, [""; 0]);
     assert_eq!(redlock.list("first:").await.unwrap().locks.len(), 30);
     let error = redlock.lock(["a", "b"]).await.unwrap_err().to_string();
     assert!(error.contains("need a common hash tag"), "{error}");

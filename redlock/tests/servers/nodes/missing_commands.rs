@@ -5,7 +5,7 @@ use redlock::node::suite::ask;
 use redlock::{Node as _, RedisNode};
 use testkit::RedisServer;
 
-use crate::support::{command, connected, keeps_the_rules};
+use crate::support::{command, connected, keeps_the_rules, scripts_run, take_many};
 
 async fn without(commands: &[&str]) -> RedisServer {
     let rename = |builder: testkit::RedisBuilder, name: &&str| {
@@ -58,5 +58,20 @@ async fn a_node_knows_when_it_gets_no_release_notices() {
         let server = RedisServer::start().await.unwrap();
         command(&server, &["ACL", "SETUSER", "default", rule]).await;
         assert_eq!(publishes(&server).await, rule == "+@all", "{rule}");
+    }
+}
+
+/// Proxies that shard reject `HELLO`, and send a whole call to the server of its first key.
+#[tokio::test]
+async fn requests_share_calls_only_if_the_server_speaks_resp3_which_no_acl_can_forbid() {
+    for (missing, shares_calls) in [(&["HELLO"][..], false), (&[], true)] {
+        let servers = [without(missing).await];
+        if shares_calls {
+            command(&servers[0], &["ACL", "SETUSER", "default", "-hello"]).await;
+        }
+        let redlock = connected(&servers).await;
+        let guards = take_many(&redlock, 1_000).await;
+        let calls = scripts_run(&servers[0]).await;
+        assert_eq!(calls < guards.len() as u64, shares_calls, "{calls} calls");
     }
 }

@@ -3,13 +3,16 @@
 
 use std::process::{Command, Stdio};
 
-use redlock::{Cause, LockError, Redlock};
+use futures_util::future::join_all;
+use redlock::{Cause, Guard, LockError, Redlock};
 use tempfile::TempDir;
-use testkit::{Port, Process, RedisServer, Restart};
+use testkit::{PATIENCE, Port, Process, RedisServer, Reply, Restart};
 
-use crate::support::{SECOND, connected, lock_keys, unguarded};
+use crate::support::cli::{assert_status, stdout};
+use crate::support::users::against;
+use crate::support::{LONG_TTL, SECOND, command, connected, lock_keys, scripts_run, unguarded};
 
-/// A twemproxy before one server.
+/// A twemproxy that shards keys over its servers.
 struct Twemproxy {
     _process: Process,
     port: Port,
@@ -18,13 +21,16 @@ struct Twemproxy {
 }
 
 impl Twemproxy {
-    async fn before(server: &RedisServer) -> Self {
+    async fn before(servers: &[RedisServer]) -> Self {
         let (port, statistics) = (Port::draw().unwrap(), Port::draw().unwrap());
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("nutcracker.yml");
-        let (listen, server) = (port.addr(), server.addr());
-        let settings =
-            format!("locks:\n  listen: {listen}\n  redis: true\n  servers:\n   - {server}:1\n");
+        let listen = port.addr();
+        let mut settings = format!("locks:\n  listen: {listen}\n  redis: true\n  servers:\n");
+        for (number, server) in servers.iter().enumerate() {
+            // With a name, the server gets the same keys whatever its port is.
+            settings += &format!("   - {}:1 server{number}\n", server.addr());
+        }
         std::fs::write(&file, settings).unwrap();
         // Debian installs it outside the path of ordinary users.
         let path = format!("{}:/usr/sbin", std::env::var("PATH").unwrap());
@@ -43,16 +49,124 @@ impl Twemproxy {
         }
     }
 
-    fn client(&self) -> Redlock {
-        let url = format!("redis://{}", self.port.addr());
-        unguarded().nodes([url]).build().unwrap()
+    fn url(&self) -> String {
+        format!("redis://{}", self.port.addr())
     }
+
+    fn client(&self) -> Redlock {
+        let builder = unguarded().nodes([self.url()]);
+        builder.ttl(LONG_TTL).max_ttl(LONG_TTL).build().unwrap()
+    }
+
+    async fn assert_preflight_names_sharding(&self) {
+        let url = self.url();
+        for preflight in join_all((0..10).map(|_| against(&url, &["preflight"]))).await {
+            assert_status(&preflight, 69);
+            let said = stdout(&preflight);
+            assert!(said.contains("proxy that shards"), "{said}");
+            assert!(!said.contains("rejects writes"), "{said}");
+        }
+    }
+}
+
+async fn three_servers_with_the_script() -> Vec<RedisServer> {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    for server in &servers {
+        assert_status(&against(&server.url(), &["preflight"]).await, 0);
+    }
+    servers
+}
+
+/// Tries all `names` at once. A name that another client holds has no guard.
+async fn try_all(redlock: &Redlock, names: impl Iterator<Item = &String>) -> Vec<Option<Guard>> {
+    let attempts = join_all(names.map(|name| redlock.try_lock(name))).await;
+    let guard = |attempt: Result<Guard, LockError>| {
+        let attempt = attempt.inspect_err(|error| assert!(error.is_contended(), "{error}"));
+        attempt.ok()
+    };
+    attempts.into_iter().map(guard).collect()
+}
+
+/// The names differ at their start, because twemproxy's hash hardly depends on the last letter.
+fn many_names() -> Vec<String> {
+    (0..60).map(|number| format!("{number}:order")).collect()
+}
+
+#[tokio::test]
+async fn behind_a_sharding_twemproxy_each_single_name_has_one_holder_and_rising_tokens() {
+    let servers = three_servers_with_the_script().await;
+    // Only a client that obeys the floor gets tokens this far ahead of the clock.
+    let floor = 8_000_000_000_000_000;
+    for server in &servers {
+        let value = format!("{floor} {floor}");
+        command(server, &["SET", "redlock:fence:floor", &value]).await;
+    }
+    let proxy = Twemproxy::before(&servers).await;
+    let (one, other, names) = (proxy.client(), proxy.client(), many_names());
+    let mut tokens = vec![floor; names.len()];
+    for _ in 0..10 {
+        let (ones, others) = tokio::join!(
+            try_all(&one, names.iter()),
+            try_all(&other, names.iter().rev())
+        );
+        let pairs = ones.into_iter().zip(others.into_iter().rev());
+        for (pair, token) in pairs.zip(&mut tokens) {
+            let ((Some(guard), None) | (None, Some(guard))) = pair else {
+                panic!("{pair:?}");
+            };
+            assert!(guard.fence().get() > *token, "{guard:?}");
+            *token = guard.fence().get();
+            guard.release().await.unwrap();
+        }
+    }
+    for server in &servers {
+        assert!(!server.keys("*:order}").await.is_empty(), "no counters");
+    }
+    assert_eq!(lock_keys(&servers).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn preflight_fails_behind_a_sharding_twemproxy_and_leaves_only_the_users_keys() {
+    let servers = three_servers_with_the_script().await;
+    let proxy = Twemproxy::before(&servers).await;
+    let redlock = proxy.client();
+    let guard = redlock.lock("job").await.unwrap();
+    proxy.assert_preflight_names_sharding().await;
+    assert_eq!(lock_keys(&servers).await, ["job"]);
+    guard.release().await.unwrap();
+}
+
+/// The missing script also stops the clients of older releases, which are unsafe there.
+#[tokio::test]
+async fn errors_name_sharding_if_servers_behind_twemproxy_lack_the_script_and_none_gets_it() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let proxy = Twemproxy::before(&servers).await;
+    proxy.assert_preflight_names_sharding().await;
+
+    let mut errors = Vec::new();
+    for name in &many_names()[..10] {
+        errors.extend(proxy.client().try_lock(name).await.err());
+    }
+    assert!(!errors.is_empty());
+    for error in errors {
+        assert!(error.to_string().contains("proxy that shards"), "{error}");
+    }
+    let hash = redis::Script::new(redlock::node::script())
+        .get_hash()
+        .to_owned();
+    let mut with_script = 0;
+    for server in &servers {
+        assert!(scripts_run(server).await > 0);
+        let exists = command(server, &["SCRIPT", "EXISTS", &hash]).await;
+        with_script += usize::from(exists == Reply::List(vec![Reply::Int(1)]));
+    }
+    assert_eq!(with_script, 1);
 }
 
 #[tokio::test]
 async fn a_lock_through_twemproxy_excludes_direct_clients() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let proxy = Twemproxy::before(&servers[0]).await;
+    let proxy = Twemproxy::before(&servers).await;
     let (proxied, direct) = (proxy.client(), connected(&servers).await);
     let guard = proxied.try_lock(["a", "b"]).await.unwrap();
     assert!(direct.try_lock("b").await.unwrap_err().is_contended());
@@ -71,12 +185,14 @@ async fn a_lock_through_twemproxy_excludes_direct_clients() {
     let preflight = proxied.preflight().await;
     assert!(preflight.has_quorum(), "{preflight}");
     assert!(preflight.to_string().contains("restarts"), "{preflight}");
+    assert!(proxied.close(PATIENCE).await);
+    assert_eq!(lock_keys(&servers).await, [""; 0]);
 }
 
 #[tokio::test]
 async fn locks_work_again_when_the_server_behind_twemproxy_is_back() {
     let server = RedisServer::start().await.unwrap();
-    let proxy = Twemproxy::before(&server).await;
+    let proxy = Twemproxy::before(std::slice::from_ref(&server)).await;
     let redlock = proxy.client();
     redlock.lock("job").await.unwrap().release().await.unwrap();
     server.kill().await.unwrap();

@@ -37,12 +37,13 @@ impl<S: Session + 'static> Exchange<'_, S> {
         if share < MIN_REQUESTS_PER_OVERLAPPING_CALL
             || self.state.is_cluster
             || self.round_trip? > MAX_ROUND_TRIP_FOR_OVERLAP
+            || !self.may_share_calls()
         {
             return None;
         }
         let known = self.state.known.lock();
         let is_fast = known.response_time <= MAX_RESPONSE_TIME_FOR_OVERLAP;
-        (is_fast && known.eligibility.is_only_node() && !known.has_slots).then_some(share)
+        (is_fast && known.eligibility.is_only_node()).then_some(share)
     }
 
     /// Whether the server has a call to run and another to continue with, so that further requests

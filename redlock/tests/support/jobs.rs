@@ -45,6 +45,7 @@ pub(crate) struct Jobs {
     url: String,
     /// The key prefix, so that many tests can share a server.
     prefix: String,
+    restart_guard: &'static str,
 }
 
 impl Jobs {
@@ -53,12 +54,25 @@ impl Jobs {
         let notes = Notes::new();
         let prefix = notes.path("").display().to_string();
         let url = url.to_owned();
-        let jobs = Self { notes, url, prefix };
+        let jobs = Self {
+            notes,
+            url,
+            prefix,
+            restart_guard: "off",
+        };
         jobs.write("work", WORK);
         jobs.write("script", SCRIPT);
         let options = format!("--key-prefix '{}' \"$@\"", jobs.prefix);
         jobs.write("locked", &LOCKED.replace("\"$@\"", &options));
         jobs
+    }
+
+    /// The same with the default restart guard.
+    pub(crate) fn guarded(url: &str) -> Self {
+        Self {
+            restart_guard: "max-ttl",
+            ..Self::new(url)
+        }
     }
 
     /// The key of the lock.
@@ -101,7 +115,7 @@ impl Jobs {
             .envs([("PATH", &*path), ("SHELL", "/bin/sh"), ("TERM", "dumb")])
             .envs([
                 ("REDLOCK_NODES", &*self.url),
-                ("REDLOCK_RESTART_GUARD", "off"),
+                ("REDLOCK_RESTART_GUARD", self.restart_guard),
             ])
             .stdin(Stdio::null())
             .stdout(Stdio::piped())

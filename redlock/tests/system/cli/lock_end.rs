@@ -1,8 +1,9 @@
 //! A job ends before its lock does.
 
-use testkit::{Mode, Proxy, RedisServer};
+use testkit::{Mode, Proxy, RedisServer, Restart, SentinelGroup, eventually};
 
 use crate::support::cli::{assert_status, ended, output, stderr};
+use crate::support::command;
 use crate::support::jobs::Jobs;
 
 const IN_GOOD_ORDER: [&str; 4] = ["started", "got TERM", "finished", "second job"];
@@ -66,15 +67,49 @@ async fn after_max_hold_the_lock_is_kept_until_the_job_has_finished() {
 }
 
 #[tokio::test]
-async fn a_job_gets_its_whole_grace_period_after_a_sudden_lock_loss() {
+async fn after_a_sudden_lock_loss_a_job_may_use_the_rest_of_its_lease_to_finish() {
     let (server, _network, jobs) = behind_a_network().await;
-    // The job needs longer than any lease.
-    let mut first = jobs.detached("./locked --ttl 6s --grace 1m -- ./work 65");
+    let mut first = jobs.detached("./locked --grace 1m -- ./work 10");
     let first = first.spawn().unwrap();
     jobs.until("started").await;
     server.command(&["DEL", &jobs.key()]).await.unwrap();
     assert_status(&ended(first).await, 76);
     assert_eq!(jobs.log(), IN_GOOD_ORDER[..3]);
+}
+
+/// Starts a job that outlasts SIGTERM, makes the node at `url` forget the key that it is given, and
+/// checks that the job is gone when the restart guard admits the next one.
+async fn assert_killed_before_its_successor(url: &str, lose_key: impl AsyncFnOnce(&str)) {
+    let jobs = Jobs::guarded(url);
+    let mut first = jobs.detached("./locked --wait 30s --grace 10m -- ./work 6000");
+    let first = first.spawn().unwrap();
+    jobs.until("started").await;
+    lose_key(&jobs.key()).await;
+    let log = jobs.log_with_second(url).await;
+    assert_eq!(log, ["started", "got TERM", "second job"]);
+    let first = ended(first).await;
+    assert_status(&first, 76);
+    assert!(stderr(&first).contains("no longer holds it"), "{first:?}");
+}
+
+#[tokio::test]
+async fn a_long_grace_period_ends_with_the_lease_after_an_empty_restart() {
+    let server = RedisServer::start().await.unwrap();
+    let restart = async |_: &str| server.restart(Restart::Empty).await.unwrap();
+    assert_killed_before_its_successor(&server.url(), restart).await;
+}
+
+#[tokio::test]
+async fn a_long_grace_period_ends_with_the_lease_after_a_sentinel_failover() {
+    let group = SentinelGroup::start(1).await.unwrap();
+    assert_killed_before_its_successor(&group.url(), async |key| {
+        // Stands in for a key that has not been replicated yet.
+        let replica = &group.servers[1];
+        command(replica, &["CONFIG", "SET", "replica-read-only", "no"]).await;
+        eventually(async || command(replica, &["DEL", key]).await.int() == Some(1)).await;
+        group.fail_over().await;
+    })
+    .await;
 }
 
 #[tokio::test]

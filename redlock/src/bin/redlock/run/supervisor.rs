@@ -99,9 +99,11 @@ pub(crate) struct Supervisor<'a> {
     started_at: Moment,
     /// When the watchdog was last told the deadline.
     last_heartbeat_at: Moment,
-    /// When the job must be gone, so that it does not outlive the lease. `None` after a sudden
-    /// loss of the lock, when it is already too late for that.
-    lease_end: Option<Moment>,
+    /// When the job must be gone, so that it does not outlive the last confirmed lease.
+    ///
+    /// NOTE: this deadline must stay even if the nodes have lost the key. The restart guard keeps
+    /// the next holder out only until that lease has ended.
+    lease_end: Moment,
     forwarding: SignalForwarding,
     shutdown: Option<Shutdown>,
     /// How the command has ended.
@@ -140,7 +142,7 @@ impl<'a> Supervisor<'a> {
             output,
             started_at: now,
             last_heartbeat_at: now,
-            lease_end: Some(now),
+            lease_end: now,
             forwarding: SignalForwarding::new(options.signal),
             shutdown: None,
             exit: None,
@@ -255,18 +257,14 @@ impl<'a> Supervisor<'a> {
     async fn send_heartbeat(&mut self) {
         let now = Moment::now();
         let validity = self.guard.validity();
-        let was_expected = self
-            .shutdown
-            .is_some_and(|shutdown| shutdown.reason == LossReason::Deadline);
         if !validity.is_zero() {
-            self.lease_end = Some(now.after(self.timing.usable_validity(validity)));
-        } else if self.lock_loss_reason() == Some(LossReason::Quorum) && !was_expected {
-            self.lease_end = None;
+            self.lease_end = now.after(self.timing.usable_validity(validity));
         }
-        let grace_end = self.shutdown.map(|shutdown| shutdown.grace_end);
-        if let Some(deadline) = self.lease_end.into_iter().chain(grace_end).min() {
-            self.watchdog.send_order(Order::KillAt(deadline)).await;
-        }
+        let deadline = match self.shutdown {
+            Some(shutdown) => shutdown.grace_end.min(self.lease_end),
+            None => self.lease_end,
+        };
+        self.watchdog.send_order(Order::KillAt(deadline)).await;
         self.last_heartbeat_at = now;
     }
 

@@ -11,9 +11,8 @@ const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(3);
 /// The time reserved for finding and killing a job's processes.
 const TIME_RESERVED_FOR_KILL: Duration = Duration::from_millis(50);
 
-/// The time limits of a job. SIGKILL follows `grace` after SIGTERM, or when the lease's validity
-/// runs out if that is sooner. Only after a sudden loss does a job get the whole grace period
-/// without holding the lock.
+/// The time limits of a job. SIGKILL follows `grace` after SIGTERM, or when the last confirmed
+/// lease ends if that is sooner, however the lock was lost.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct JobTiming {
     pub(super) ttl: Duration,

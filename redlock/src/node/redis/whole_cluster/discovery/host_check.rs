@@ -24,6 +24,9 @@ use crate::node::redis::whole_cluster::identity::{self, ClusterIdentity};
 /// primary that has just woken up or restarted looks like another cluster until it learns of the
 /// failover.
 const CHECK_DELAY_AFTER_FOREIGN_RESPONSE: Duration = Duration::from_secs(1);
+/// How often one of the hosts is asked while nothing is wrong. A host name can come to lead to
+/// another cluster without any connection breaking.
+const ROUTINE_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// How often the check is repeated until all hosts pass.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a check waits for a host that is silent, if no other host belongs to another cluster.
@@ -32,8 +35,8 @@ const SILENT_HOST_TIMEOUT: Duration = Duration::from_secs(4);
 /// another cluster takes about a second.
 const CLUSTER_SWITCH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A task that checks the URL's hosts whenever a server turns out not to match `identity`. It ends
-/// when this value is dropped.
+/// A task that checks the URL's hosts whenever a server turns out not to match `identity`, on the
+/// client's connections or in a routine check. It ends when this value is dropped.
 pub(super) struct HostCheck {
     identity: Arc<ClusterIdentity>,
     task: Option<AbortHandle>,
@@ -50,13 +53,21 @@ impl HostCheck {
         let watched = Arc::clone(&identity);
         warnings.set_foreign_host(None);
         let checking = async move {
+            let new_hosts = || {
+                let snapshot = Arc::new(watched.detached_copy());
+                Hosts::new(&seeds, Arc::clone(&dialer), snapshot)
+            };
             loop {
-                watched.wait_for_foreign_response().await;
+                tokio::select! {
+                    () = watched.wait_for_foreign_response() => {}
+                    () = wait_for_foreign_seed(seeds.len(), new_hosts) => {}
+                }
+                let mut asked_at = Clock::System.now();
                 sleep(CHECK_DELAY_AFTER_FOREIGN_RESPONSE).await;
                 loop {
-                    let snapshot = Arc::new(watched.detached_copy());
-                    let finding =
-                        check_hosts(Hosts::new(&seeds, Arc::clone(&dialer), snapshot)).await;
+                    let is_in_use = watched.last_verified_at() > Some(asked_at);
+                    asked_at = Clock::System.now();
+                    let finding = check_hosts(new_hosts(), is_in_use).await;
                     warnings.set_foreign_host(match &finding {
                         HostCheckResult::ForeignHost(host) => Some(host),
                         HostCheckResult::AllPass | HostCheckResult::Unclear => None,
@@ -94,7 +105,24 @@ enum HostCheckResult {
     Unclear,
 }
 
-async fn check_hosts(hosts: Hosts) -> HostCheckResult {
+/// Waits until one of the URL's `count` hosts belongs to another cluster. Asks them in turn, one in
+/// each interval, over a new connection.
+async fn wait_for_foreign_seed(count: usize, new_hosts: impl Fn() -> Hosts) {
+    for number in (0..count).cycle() {
+        sleep(ROUTINE_CHECK_INTERVAL).await;
+        let hosts = new_hosts();
+        let response = timeout(SILENT_HOST_TIMEOUT, hosts.seeds()[number].fetch_slots()).await;
+        if matches!(response, Ok(Err(error)) if identity::is_foreign_cluster_error(&error)) {
+            return;
+        }
+    }
+}
+
+/// Checks all hosts of the URL. The client's cluster `is_in_use` if it has responded on the
+/// client's own connections since the previous check. The client then stays even if no new
+/// connection can reach that cluster, because its servers announce the names that now lead
+/// elsewhere.
+async fn check_hosts(hosts: Hosts, is_in_use: bool) -> HostCheckResult {
     let found = timeout(
         SILENT_HOST_TIMEOUT,
         ask_seeds_until_one_is_foreign(hosts.seeds()),
@@ -103,7 +131,7 @@ async fn check_hosts(hosts: Hosts) -> HostCheckResult {
     let finding = found.unwrap_or(HostCheckResult::Unclear);
     if matches!(finding, HostCheckResult::ForeignHost(_)) {
         let known = timeout(CLUSTER_SWITCH_TIMEOUT, find_known_server(&hosts)).await;
-        if matches!(known, Ok(None)) {
+        if matches!(known, Ok(None)) && !is_in_use {
             return HostCheckResult::Unclear;
         }
     }

@@ -98,7 +98,7 @@ pub(super) struct AttemptFailure {
     pub(super) retry_hints: RetryHints,
     /// Whether retrying is pointless because a setting is wrong.
     pub(super) is_permanent: bool,
-    /// Whether the attempt asked for an exclusive lock and found readers holding it.
+    /// Whether the attempt found readers holding the lock.
     pub(super) is_blocked_by_readers: bool,
 }
 

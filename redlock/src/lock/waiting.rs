@@ -132,7 +132,9 @@ impl WaitingTask<'_> {
             self.choices[number].compare_with_earlier_tie(&mut failure, &earlier);
         }
         tracing::debug!(error = %failure.error, "attempt failed");
-        if failure.is_blocked_by_readers {
+        // A reader can be blocked by readers too, after an operator has run `PERSIST` on their key.
+        if failure.is_blocked_by_readers && self.choices[number].options.access == Access::Exclusive
+        {
             let new = || WriterMark::new(self.shared, self.choices[number].keys);
             self.marks.entry(number).or_insert_with(new).set();
         }

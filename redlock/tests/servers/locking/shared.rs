@@ -158,3 +158,22 @@ async fn a_waiting_writer_is_served_while_readers_come_and_go() {
     }
     testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }
+
+#[tokio::test]
+async fn a_reader_that_meets_a_persisted_shared_lock_sets_no_writers_mark() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let (one, other) = (long_lived(&servers).await, long_lived(&servers).await);
+    let _reader = one.lock_shared("catalog").await.unwrap();
+    for server in &servers {
+        testkit::eventually(async || {
+            command(server, &["PERSIST", "catalog"]).await.int() == Some(1)
+        })
+        .await;
+    }
+    let waiting = tokio::spawn(other.lock_shared("catalog").wait(SECOND));
+    while !waiting.is_finished() {
+        assert_eq!(servers[0].keys("redlock:wanted:*").await, [""; 0]);
+    }
+    let error = waiting.await.unwrap().unwrap_err();
+    assert!(error.to_string().contains("never expires"), "{error}");
+}

@@ -88,6 +88,7 @@ fn check_crates() -> anyhow::Result<()> {
     let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
     run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
     rendered_docs::check(&target().join("doc"), &["redlock", "stock"])?;
+    rendered_docs::check_method_order(&target().join("doc"))?;
     announce("public API");
     api::check()
 }

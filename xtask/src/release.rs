@@ -138,7 +138,7 @@ fn build(release: &str) -> anyhow::Result<PathBuf> {
 
 fn has_shared_locks(source: &Path) -> anyhow::Result<bool> {
     let manager = fs::read_to_string(source.join("redlock/src/manager.rs"))?;
-    Ok(manager.contains("fn lock_shared"))
+    Ok(manager.contains("fn lock_shared") || manager.contains("mod locking;"))
 }
 
 /// Unpacks the source of a release over that of the one before.

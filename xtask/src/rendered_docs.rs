@@ -38,6 +38,22 @@ pub(crate) fn check(doc: &Path, crates: &[&str]) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Fails unless the page of `Redlock` in the folder `doc` begins with the methods that a new user
+/// needs.
+pub(crate) fn check_method_order(doc: &Path) -> anyhow::Result<()> {
+    let html = fs::read_to_string(doc.join("redlock/struct.Redlock.html"))?;
+    let methods = html.split(r#"<section id="method."#).skip(1);
+    let first: Vec<_> = methods
+        .filter_map(|rest| rest.split('"').next())
+        .take(2)
+        .collect();
+    ensure!(
+        first == ["builder", "lock"],
+        "the page of `Redlock` must begin with `builder` and `lock`, but begins with {first:?}"
+    );
+    Ok(())
+}
+
 fn pages(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).with_context(|| folder.display().to_string())? {

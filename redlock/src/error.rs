@@ -86,7 +86,7 @@ pub enum LockError {
         guard_off: &'static str,
     },
     /// The lock did not become free before the wait ran out.
-    #[error("`{resource}` was not acquired within {waited:.1?}: {last}")]
+    #[error("{}: {last}", timeout_message(resource, *waited, last))]
     #[non_exhaustive]
     TimedOut {
         /// The requested resource.
@@ -107,7 +107,7 @@ pub enum LockError {
         problem: TtlProblem,
     },
     /// `max_hold` is zero. No request was sent.
-    #[error("max_hold of zero is invalid: it must be above zero")]
+    #[error("max_hold must be above zero")]
     InvalidMaxHold,
     /// The requested floor leaves too few tokens above it. No request was sent.
     #[error(
@@ -334,6 +334,21 @@ impl From<InvalidName> for LockError {
             resource: name,
             reason,
         }
+    }
+}
+
+/// Describes a timeout. Leaves out the `resource` if the `last` error, which follows, names it.
+fn timeout_message(resource: &str, waited: Duration, last: &LockError) -> String {
+    match last {
+        LockError::Contended {
+            resource: named, ..
+        }
+        | LockError::Unavailable {
+            resource: named, ..
+        } if named == resource => {
+            format!("timed out after {waited:.1?}")
+        }
+        _ => format!("`{resource}` was not acquired within {waited:.1?}"),
     }
 }
 

@@ -111,6 +111,9 @@ impl LockRequest {
     }
 
     /// Sets whether the lease is renewed for as long as you keep the guard. The default is `true`.
+    ///
+    /// Without renewal, another client can take the lock after the ttl, even though you still have
+    /// the guard.
     pub fn renew(mut self, renew: bool) -> Self {
         self.settings.options.renew = renew;
         self
@@ -121,7 +124,9 @@ impl LockRequest {
     ///
     /// When the limit is reached, the lease is lost with the reason
     /// [`MaxHold`](crate::LossReason::MaxHold). Its keys remain until the guard is dropped or they
-    /// expire, so if the holder is stuck, other clients may have to wait up to one more ttl.
+    /// expire, so if the holder is stuck, other clients may have to wait up to one more ttl. They
+    /// then get the lock even if the holder is still working, unless [`run`](Self::run) has
+    /// cancelled its work.
     pub fn max_hold(mut self, max_hold: Duration) -> Self {
         self.settings.options.max_hold = Some(max_hold);
         self
@@ -206,6 +211,11 @@ impl LockRequest {
 
     /// Acquires the lock, runs `work` with the lease, and releases the lock. If the lease is lost,
     /// `work` is cancelled at its next await.
+    ///
+    /// That does not cancel a task that `work` has started with `tokio::spawn`, so the task keeps
+    /// running without the lock. Spawn such tasks on a [`JoinSet`](tokio::task::JoinSet) that
+    /// `work` owns, which aborts them when it is dropped. Nothing can abort a running
+    /// `spawn_blocking` task, so let it check [`Lease::is_valid`] between steps.
     ///
     /// `work` must be an async closure, so write `async |lease| { … }` rather than
     /// `|lease| async { … }`. The compiler rejects the second form with "implementation of

@@ -12,7 +12,10 @@ pub enum ConfigError {
     #[error("no lock nodes were given; add at least one")]
     NoNodes,
     /// Two nodes are the same server, which would vote twice.
-    #[error("lock nodes `{first}` and `{second}` are the same server")]
+    #[error(
+        "lock node `{second}` is listed twice, so the same server would vote twice; another user \
+         or database number does not make it another node"
+    )]
     DuplicateNode {
         /// The node that was listed first.
         first: String,
@@ -85,7 +88,7 @@ pub enum ConfigError {
         timeout: Duration,
     },
     /// The default `max_hold` is zero.
-    #[error("max_hold of zero is invalid: it must be above zero")]
+    #[error("max_hold must be above zero")]
     InvalidMaxHold,
     /// The owner label would make lock values hard to read.
     #[error("owner `{owner}` is invalid: at most 128 printable ASCII characters are allowed")]

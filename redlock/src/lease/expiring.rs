@@ -43,8 +43,11 @@ impl Lease {
     ///     () = import_rows() => {}
     ///     () = guard.expiring(Duration::from_secs(3)) => {
     ///         assert!(guard.validity() <= Duration::from_secs(3));
-    ///         if guard.is_valid() {
-    ///             save_progress().await;
+    ///         // The clean-up must end with the lease too, however long it would take.
+    ///         tokio::select! {
+    ///             biased;
+    ///             _ = guard.lost() => {}
+    ///             () = save_progress() => {}
     ///         }
     ///     }
     /// }

@@ -133,7 +133,7 @@ impl Builder {
     ///
     /// No ttl may exceed this value, and a restarted node is kept from voting for this long. Use
     /// the same value in all your clients, because a client can only learn of another's longer
-    /// value while the nodes remember it.
+    /// value while the nodes remember it. Otherwise a restart can give a lock two holders.
     pub fn max_ttl(mut self, max_ttl: Duration) -> Self {
         self.limits.max_ttl = max_ttl;
         self
@@ -167,7 +167,8 @@ impl Builder {
     }
 
     /// Sets how much clock drift to allow for during a lease, as a fraction of its ttl. A fixed
-    /// 2 ms is added on top. The default is 0.01.
+    /// 2 ms is added on top. The default is 0.01. If clocks drift further, a lock can briefly have
+    /// two holders.
     pub fn drift_factor(mut self, factor: f64) -> Self {
         self.limits.drift_factor = factor;
         self
@@ -205,7 +206,8 @@ impl Builder {
     }
 
     /// Sets how long a restarted node is kept from voting, so that it cannot grant a lock whose
-    /// holder it has forgotten. The default is [`RestartGuard::MaxTtl`].
+    /// holder it has forgotten. The default is [`RestartGuard::MaxTtl`]. With a shorter restart
+    /// guard, or none, a restart or failover can give a lock two holders.
     ///
     /// While this leaves too few nodes for a quorum, `lock` waits, and `try_lock` returns an error
     /// that says how much time is left.
@@ -225,7 +227,7 @@ impl Builder {
 
     /// Derives all random choices and the time of day from `seed`, so that you can replay a
     /// simulation on a paused clock. Never use this with real nodes, because managers with the same
-    /// seed generate the same lock values.
+    /// seed generate the same lock values, and can release each other's locks.
     #[cfg(feature = "sim")]
     pub fn simulation(mut self, seed: u64) -> Self {
         self.seed = Some(seed);

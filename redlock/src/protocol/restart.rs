@@ -22,10 +22,12 @@ pub enum RestartGuard {
     /// value in all of them.
     #[default]
     MaxTtl,
-    /// Wait for a fixed time, however long the leases are.
+    /// Wait for a fixed time, however long the leases are. If that is shorter than
+    /// [`MaxTtl`](Self::MaxTtl) would wait, a restart or failover can give a lock two holders.
     For(Duration),
-    /// Let a restarted node vote immediately. This is only safe in tests, or if your nodes never
-    /// lose their data.
+    /// Let a restarted node vote immediately, so a restart or failover can give a lock two
+    /// holders. Use this only in tests, if your nodes never lose their data, or if you check
+    /// fencing tokens.
     Off,
 }
 

@@ -11,7 +11,9 @@ use clap_complete::Shell;
 use redlock::RestartGuard;
 use redlock::protocol::DEFAULT_TTL;
 
-pub(crate) use self::values::{Wait, format_flag_time, parse_restart_guard, parse_time};
+pub(crate) use self::values::{
+    BARE_NUMBER_HINT, Wait, format_flag_time, parse_restart_guard, parse_time,
+};
 use self::values::{parse_slots, parse_wait};
 
 /// Fault-tolerant locks over independent Redis nodes, for shells and cron.
@@ -118,8 +120,9 @@ pub(crate) struct Run {
     /// it has exited [default: unlimited].
     #[arg(long, value_parser = parse_time, value_name = "TIME")]
     pub(crate) max_hold: Option<Duration>,
-    /// Time between SIGTERM and SIGKILL when the lock ends; 0 kills immediately. Capped at half
-    /// the ttl if the lock cannot be renewed [default: 3s].
+    /// Time between SIGTERM and SIGKILL when the lock ends; 0 kills immediately. SIGKILL comes
+    /// sooner if the lease runs out first, and at most half the ttl is left if renewals fail
+    /// [default: 3s].
     #[arg(long, value_parser = parse_time, value_name = "TIME")]
     pub(crate) grace: Option<Duration>,
     /// Send SIGTERM and forwarded signals to the whole job, or to the command first and its
@@ -266,10 +269,11 @@ pub(crate) struct NodeOptions {
     #[arg(long, default_value = "500ms", value_parser = parse_time, value_name = "TIME")]
     pub(crate) node_timeout: Duration,
     /// The longest lease that any client uses. Give every client the same value, for example with
-    /// REDLOCK_MAX_TTL [default: 10s].
+    /// REDLOCK_MAX_TTL, or a restart can give a lock two holders [default: 10s].
     #[arg(long, value_parser = parse_time, value_name = "TIME")]
     pub(crate) max_ttl: Option<Duration>,
-    /// How long a restarted node is kept from voting: max-ttl, off, or a number of seconds
+    /// How long a restarted node is kept from voting: max-ttl, off, or a number of seconds.
+    /// With less than the default, a restart or failover can give a lock two holders
     /// [default: REDLOCK_RESTART_GUARD, else max-ttl].
     #[arg(long, value_parser = parse_restart_guard, value_name = "GUARD")]
     pub(crate) restart_guard: Option<RestartGuard>,
@@ -315,7 +319,8 @@ pub(crate) fn suggest_ttl_flags(ttl: Duration, max_ttl: Duration) -> String {
     }
     format!(
         "`--ttl {time} --max-ttl {time}`. All clients of these nodes need the same --max-ttl, \
-         which you can also set with REDLOCK_MAX_TTL={time}"
+         which you can also set with REDLOCK_MAX_TTL={time}, and a restarted node then does not \
+         vote for {time}"
     )
 }
 

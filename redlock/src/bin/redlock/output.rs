@@ -10,7 +10,7 @@ use std::time::Duration;
 use redlock::{Cause, LockError, LossReason, NodeFailure, TtlProblem};
 use serde_json::{Map, Value, json};
 
-use crate::options::format_flag_time;
+use crate::options::{BARE_NUMBER_HINT, format_flag_time};
 use crate::status::{
     COMMAND_NOT_FOUND, COMMAND_NOT_STARTABLE, CONTENDED, LOCK_LOST, SYSTEM_ERROR, UNAVAILABLE,
     USAGE_ERROR,
@@ -183,6 +183,13 @@ impl FatalError {
         Self::new(USAGE_ERROR, "usage", message)
     }
 
+    /// The time of `flag` is zero, but must not be.
+    pub(crate) fn zero_time(flag: &str) -> Self {
+        Self::usage(format!(
+            "{flag}: 0s is too short; expected a time above zero"
+        ))
+    }
+
     /// The operation did not succeed on a quorum of nodes.
     pub(crate) fn unavailable(message: impl Into<String>) -> Self {
         Self::new(UNAVAILABLE, "unavailable", message)
@@ -312,7 +319,8 @@ impl From<LockError> for FatalError {
                 problem: TtlProblem::AboveMax { max_ttl },
                 ..
             } => Self::usage(format!(
-                "--at-least: {} is too long: with --shared, at most the --max-ttl of {} is allowed",
+                "--at-least: {} is too long ({BARE_NUMBER_HINT}): with --shared, at most the \
+                 --max-ttl of {} is allowed",
                 format_flag_time(*ttl),
                 format_flag_time(*max_ttl),
             )),
@@ -321,7 +329,7 @@ impl From<LockError> for FatalError {
                 problem: TtlProblem::AboveWeek,
                 ..
             } => Self::usage(format!(
-                "--at-least: {} is too long: at most a week is allowed",
+                "--at-least: {} is too long ({BARE_NUMBER_HINT}): at most a week is allowed",
                 format_flag_time(*ttl),
             )),
             _ => Self::usage(message),

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use redlock::protocol::DEFAULT_REMEMBER_TOKENS;
-use redlock::{Guard, LockError, Redlock, ReleaseError};
+use redlock::{Guard, Redlock, ReleaseError};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -80,7 +80,7 @@ fn build_manager(options: &Run, output: Output) -> Result<Redlock, FatalError> {
         }
     })?;
     if options.max_hold == Some(Duration::ZERO) {
-        return Err(LockError::InvalidMaxHold.into());
+        return Err(FatalError::zero_time("--max-hold"));
     }
     let grace = JobTiming::of(options).grace_too_long_warning(options.nodes.max_ttl_or_default());
     let warnings = [

@@ -8,7 +8,8 @@ use redlock::node::{TlsFiles, has_tls, mask_urls, split_urls};
 use redlock::{Builder, ConfigError, Node as _, RedisNode, Redlock, RestartGuard};
 
 use crate::options::{
-    NodeOptions, format_flag_time, parse_restart_guard, parse_time, suggest_ttl_flags,
+    BARE_NUMBER_HINT, NodeOptions, format_flag_time, parse_restart_guard, parse_time,
+    suggest_ttl_flags,
 };
 use crate::output::{FatalError, Output};
 
@@ -43,6 +44,11 @@ impl NodeUrls {
             .flat_map(|urls| split_urls(urls))
             .map(str::to_owned)
             .collect();
+        if list == [""] {
+            return Err(FatalError::usage(format!(
+                "{source}: the list of nodes is empty; {NODE_URLS_HINT}"
+            )));
+        }
         if list.iter().any(String::is_empty) {
             let shown = mask_urls(&list.join(","));
             return Err(FatalError::usage(format!(
@@ -86,7 +92,7 @@ impl NodeUrls {
             _ => RedisNode::open(url),
         };
         let nodes: Result<_, _> = self.list.iter().map(open).collect();
-        nodes.map_err(|error| self.usage_error(&error))
+        nodes.map_err(|error| self.usage_error(&error, options))
     }
 
     /// Builds a lock manager that only observes, and so has no effect on other clients.
@@ -133,44 +139,47 @@ impl NodeUrls {
         };
         configure(builder)
             .build()
-            .map_err(|error| self.usage_error(&error))
+            .map_err(|error| self.usage_error(&error, options))
     }
 
-    fn usage_error(&self, error: &ConfigError) -> FatalError {
-        let source = match error {
-            ConfigError::InvalidTtl { .. } => "--ttl",
-            &ConfigError::MaxTtlBelowTtl { max_ttl, ttl } => {
-                return FatalError::usage(format!(
-                    "--ttl: {} is longer than the --max-ttl of {}; use a shorter one, or {}",
-                    format_flag_time(ttl),
-                    format_flag_time(max_ttl),
-                    suggest_ttl_flags(ttl, max_ttl),
-                ));
+    /// Describes `error` with the names of the flags, instead of those of the builder's settings.
+    fn usage_error(&self, error: &ConfigError, options: &NodeOptions) -> FatalError {
+        FatalError::usage(match error {
+            &ConfigError::InvalidTtl { ttl, problem } => {
+                let is_max_ttl = options.max_ttl == Some(ttl);
+                let flag = if is_max_ttl { "--max-ttl" } else { "--ttl" };
+                format!("{flag}: {} is too short: {problem}", format_flag_time(ttl))
             }
+            &ConfigError::MaxTtlBelowTtl { max_ttl, ttl } => format!(
+                "--ttl: {} is longer than the --max-ttl of {} ({BARE_NUMBER_HINT}); use a shorter \
+                 one, or {}",
+                format_flag_time(ttl),
+                format_flag_time(max_ttl),
+                suggest_ttl_flags(ttl, max_ttl),
+            ),
             &ConfigError::MaxTtlTooLong { max_ttl, allowed } => {
                 let max_ttl = format_flag_time(max_ttl);
-                return FatalError::usage(format!(
-                    "--max-ttl: {max_ttl} is longer than the --remember-tokens of {}; use a shorter \
-                     one, or `--remember-tokens {max_ttl}`",
+                format!(
+                    "--max-ttl: {max_ttl} is longer than the --remember-tokens of {} \
+                     ({BARE_NUMBER_HINT}); use a shorter one, or `--remember-tokens {max_ttl}`",
                     format_flag_time(allowed),
-                ));
+                )
             }
-            ConfigError::InvalidCertificate { flag, .. } => flag,
-            ConfigError::HiddenRestarts { node } => {
-                return FatalError::usage(format!(
-                    "{}: restarts of the shards of `{node}` cannot be detected; to accept that \
-                     risk, pass `--restart-guard off` or set {RESTART_GUARD_VAR}=off",
-                    self.source
-                ));
+            ConfigError::InvalidCertificate { flag, .. } => format!("{flag}: {error}"),
+            ConfigError::HiddenRestarts { node } => format!(
+                "{}: restarts of the shards of `{node}` cannot be detected; to accept that risk, \
+                 pass `--restart-guard off` or set {RESTART_GUARD_VAR}=off",
+                self.source
+            ),
+            ConfigError::InvalidNodeTimeout { .. } => {
+                return FatalError::zero_time("--node-timeout");
             }
-            // The error already says what is allowed.
-            ConfigError::InvalidUrl { .. } => self.source,
-            ConfigError::InvalidNodeTimeout { .. } => "--node-timeout",
-            ConfigError::InvalidOwner { .. } => "--owner",
-            ConfigError::InvalidKeyPrefix { .. } => "--key-prefix or REDLOCK_KEY_PREFIX",
-            _ => return FatalError::usage(format!("{}: {error}; {NODE_URLS_HINT}", self.source)),
-        };
-        FatalError::usage(format!("{source}: {error}"))
+            ConfigError::InvalidOwner { .. } => format!("--owner: {error}"),
+            ConfigError::InvalidKeyPrefix { prefix, reason } => {
+                format!("--key-prefix or REDLOCK_KEY_PREFIX: `{prefix}` is invalid: {reason}")
+            }
+            _ => format!("{}: {error}", self.source),
+        })
     }
 }
 

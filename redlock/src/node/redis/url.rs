@@ -16,12 +16,15 @@ use crate::error::ConfigError;
 use crate::protocol::resource::truncate_for_message;
 
 const EXPECTED_SERVER_URL_MESSAGE: &str = "expected redis://[user:password@]host[:port][/db]";
+const EXPECTED_SOCKET_URL_MESSAGE: &str = "expected unix:///path[?db=number]";
 const CLUSTER_FORM: &str = "redis+cluster://[user:password@]host[:port][,host[:port]…]";
 const SENTINEL_FORM: &str =
     "redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/database]";
 const PERCENT_ENCODING_ADVICE: &str = "in the user name and password, write `/` as %2F, `?` as %3F, `#` as \
     %23, `@` as %40 and `%` as %25";
 const UNKNOWN_FRAGMENT_MESSAGE: &str = "only `#insecure` may follow the address";
+const MISSING_COMMA_MESSAGE: &str =
+    "separate independent nodes with commas, as in redis://a,redis://b";
 const SEVERAL_HOSTS_MESSAGE: &str = "each URL in a list must start with redis:// or rediss://; \
     only redis+cluster:// and redis+sentinel:// take several hosts";
 
@@ -112,7 +115,7 @@ fn suggest_supported_form(url: &str) -> Option<String> {
             "for a cluster, write {CLUSTER_FORM}, or rediss+cluster:// for TLS"
         ))
     } else if rests.any(|rest| text::scheme(rest.trim_start()).is_some()) {
-        Some("separate independent nodes with commas, as in redis://a,redis://b".to_owned())
+        Some(MISSING_COMMA_MESSAGE.to_owned())
     } else {
         None
     }
@@ -125,17 +128,47 @@ pub(super) fn missing_feature_error(url: &str, feature: &str) -> ConfigError {
     invalid_url(url, reason)
 }
 
-fn invalid_url(url: &str, reason: String) -> ConfigError {
+/// Returns the error for `url`. Ignores `reason` if `url` is several URLs with spaces between them.
+fn invalid_url(url: &str, mut reason: String) -> ConfigError {
+    let mut rests = url.split_whitespace().skip(1);
+    if rests.any(|rest| scheme(rest).is_some()) {
+        reason = MISSING_COMMA_MESSAGE.to_owned();
+    }
     let url = masked(url);
     ConfigError::InvalidUrl { url, reason }
 }
 
 fn parse_connection_info(url: &str) -> Result<ConnectionInfo, String> {
     check_syntax(url, cfg!(feature = "tls-no-provider"))?;
-    // Report only the kind of error, because the parser's message may quote the URL with its
-    // password.
+    // Drop the parser's message, because it may quote the URL with its password.
     url.into_connection_info()
-        .map_err(|error| format!("{}; {EXPECTED_SERVER_URL_MESSAGE}", error.category()))
+        .map_err(|_| explain_rejection(url))
+}
+
+/// Says why the redis crate has rejected a `url` whose syntax is valid.
+fn explain_rejection(url: &str) -> String {
+    let Ok(url) = Url::parse(url) else {
+        return EXPECTED_SERVER_URL_MESSAGE.to_owned();
+    };
+    let is_unix = url.scheme().ends_with("unix");
+    let (database, form) = if is_unix {
+        let parameter = url.query_pairs().find(|(name, _)| name == "db");
+        (
+            parameter.map(|(_, value)| value),
+            EXPECTED_SOCKET_URL_MESSAGE,
+        )
+    } else {
+        let path = Some(url.path().trim_matches('/')).filter(|path| !path.is_empty());
+        (path.map(Into::into), EXPECTED_SERVER_URL_MESSAGE)
+    };
+    let problem = if database.is_some_and(|database| database.parse::<i64>().is_err()) {
+        "the database must be a number, such as 3"
+    } else if !is_unix && !url.has_host() {
+        "the host is missing"
+    } else {
+        "the address, the login or the parameter `protocol` is malformed"
+    };
+    format!("{problem}; {form}")
 }
 
 /// Catches mistakes that the redis crate would not explain, or would treat as part of a host name.

@@ -70,7 +70,7 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
         (
             &["preflight", "--node-timeout", "0"],
             NODES,
-            &["--node-timeout", "0ns", "above zero"],
+            &["--node-timeout: 0s", "above zero"],
         ),
         (&["inspect", ""], NODES, &["0 bytes", "1 to 1024"]),
         (
@@ -116,7 +116,16 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
         (
             &["preflight", "--nodes", "redis://127.0.0.1:1"],
             ("REDLOCK_MAX_TTL", "soon"),
-            &["REDLOCK_MAX_TTL", "`soon`", "500ms, 10s"],
+            &[
+                "REDLOCK_MAX_TTL",
+                "`soon` cannot be used: expected",
+                "500ms, 10s",
+            ],
+        ),
+        (
+            &["preflight", "--max-ttl", "0"],
+            NODES,
+            &["--max-ttl: 0s", "above the drift"],
         ),
         (
             &["run", "x", "--if-held", "run", "--", "true"],
@@ -151,7 +160,7 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
         (
             &["run", "-r", "x", "--max-hold", "0", "--", "true"],
             NODES,
-            &["max_hold of zero", "above zero"],
+            &["--max-hold: 0s", "above zero"],
         ),
         (
             &["run", "-r", "x", "--owner", "ä", "--", "true"],
@@ -183,6 +192,125 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
             assert!(message.contains(part), "{args:?}: {message} lacks {part}");
         }
         assert!(!message.contains("hush"), "{message}");
+    }
+}
+
+#[tokio::test]
+async fn a_usage_error_names_the_likely_mistake_without_stray_text() {
+    let (one, other) = ("redis://127.0.0.1:1", "redis://127.0.0.1:2");
+    let separate = "separate independent nodes with commas";
+    for (flag, value, said, unsaid) in [
+        ("--ttl", "10000", "a bare number means seconds", "Builder"),
+        (
+            "--ttl",
+            "10000",
+            "a restarted node then does not vote for 2h46m40s",
+            "Builder",
+        ),
+        (
+            "--max-ttl",
+            "100000",
+            "a bare number means seconds",
+            "Builder",
+        ),
+        (
+            "--at-least",
+            "3600000",
+            "a bare number means seconds",
+            "hold_at_least",
+        ),
+        (
+            "--wait",
+            "never",
+            "'never' for '--wait <TIME>': expected seconds",
+            "at 0",
+        ),
+        (
+            "--ttl",
+            "x",
+            "'x' for '--ttl <TIME>': expected seconds",
+            "at 0",
+        ),
+        (
+            "--ttl",
+            "5x",
+            "'5x' for '--ttl <TIME>': expected seconds",
+            "unknown",
+        ),
+        ("--ttl", "0", "--ttl: 0s is too short", "ttl of"),
+        ("--max-hold", "0", "--max-hold: 0s is too short", "max_hold"),
+        (
+            "--node-timeout",
+            "0",
+            "--node-timeout: 0s is too short",
+            "node_timeout",
+        ),
+        (
+            "--key-prefix",
+            "redlock:fence:",
+            "`redlock:fence:` is invalid",
+            "key_prefix",
+        ),
+        (
+            "--nodes",
+            "",
+            "--nodes: the list of nodes is empty",
+            "has a comma",
+        ),
+        (
+            "--nodes",
+            &format!("{one}/abc"),
+            "the database must be a number",
+            "config",
+        ),
+        (
+            "--nodes",
+            "unix:///none?db=abc",
+            "the database must be a number",
+            "config",
+        ),
+        ("--nodes", "redis://", "the host is missing", "config"),
+        ("--nodes", &format!("{one} {other}"), separate, "port"),
+        (
+            "--nodes",
+            &format!("{one}/0\n{other}/0"),
+            separate,
+            "config",
+        ),
+        (
+            "--nodes",
+            &format!("redis+cluster://127.0.0.1:1 {other}"),
+            separate,
+            "port",
+        ),
+        (
+            "--nodes",
+            &format!("redis+sentinel://127.0.0.1:1/locks {other}"),
+            separate,
+            "database",
+        ),
+        (
+            "--nodes",
+            &format!("{one},{one}"),
+            "is listed twice",
+            "expected",
+        ),
+        (
+            "--nodes",
+            &format!("{one}/0,{one}/1"),
+            "database number does not make",
+            "` and `",
+        ),
+    ] {
+        let mut command = bare(&["run", "job", flag, value, "--", "true"]);
+        command.env(NODES.0, NODES.1);
+        let output = output(command).await;
+        assert_status(&output, 64);
+        let message = stderr(&output);
+        assert!(
+            message.contains(said) && !message.contains(unsaid),
+            "{flag} {value}: {message}"
+        );
     }
 }
 

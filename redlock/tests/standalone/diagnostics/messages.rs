@@ -96,3 +96,24 @@ async fn the_error_of_a_multi_key_lock_says_that_one_of_the_keys_is_held() {
     let error = asker.try_lock("invoice").await.unwrap_err().to_string();
     assert!(error.starts_with("`invoice` is held"), "{error}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_error_of_a_wait_that_times_out_has_each_name_once() {
+    let nodes = three_nodes();
+    let (holder, asker) = (process(&nodes, 1), process(&nodes, 2));
+    let _guard = holder.lock(["gpu:0", "gpu:1"]).await.unwrap();
+    let error = asker.lock("gpu:0").wait(SECOND).await.unwrap_err();
+    let error = error.to_string();
+    assert!(
+        error.starts_with("timed out after 1.0s: `gpu:0` is held"),
+        "{error}"
+    );
+    // The last attempt was for only one of the names.
+    let any = asker.lock_any(["gpu:0", "gpu:1"]).wait(SECOND);
+    let error = any.await.unwrap_err().to_string();
+    assert!(error.contains("`gpu:0 or gpu:1`"), "{error}");
+
+    nodes.iter().for_each(SimNode::stop);
+    let error = asker.lock("job").wait(SECOND).await.unwrap_err();
+    assert_eq!(error.to_string().matches("`job`").count(), 1, "{error}");
+}

@@ -6,6 +6,9 @@ use redlock::{MAX_ANY_NAMES, RestartGuard};
 
 const TIME_FORMAT_HINT: &str =
     "expected seconds, or times with a unit, such as 500ms, 10s, 5m or 1h30m";
+/// The hint for a time that is too long, which the user may have meant as milliseconds.
+pub(crate) const BARE_NUMBER_HINT: &str =
+    "a bare number means seconds, so write 500ms for milliseconds";
 const RESTART_GUARD_HINT: &str = "expected max-ttl, off or whole seconds from 1 to 86400";
 
 /// How long to wait for a lock.
@@ -41,7 +44,7 @@ pub(crate) fn parse_time(text: &str) -> Result<Duration, String> {
     if let Ok(seconds) = text.parse() {
         return Ok(Duration::from_secs(seconds));
     }
-    humantime::parse_duration(text).map_err(|error| format!("{error}; {TIME_FORMAT_HINT}"))
+    humantime::parse_duration(text).map_err(|_| TIME_FORMAT_HINT.to_owned())
 }
 
 /// Parses a restart guard.

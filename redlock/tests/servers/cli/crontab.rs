@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use testkit::documents::Document;
-use testkit::{Mode, Proxy, RedisServer};
+use testkit::{Mode, Proxy, RedisServer, eventually};
 
 use crate::support::cli::{Notes, assert_status, bare, ended, output, script, stderr, stdout};
-use crate::support::crontab::{host, host_with};
+use crate::support::crontab::{host, host_with, retrying_host};
+use crate::support::lock_keys;
 
 /// Longer than the longest lease.
 const LATE: Duration = Duration::from_secs(11);
@@ -106,6 +107,38 @@ async fn a_job_that_hangs_one_night_is_ended_and_runs_again_the_next() {
     assert_status(&night(&notes.until_end()).await, 76);
     assert_status(&night("").await, 0);
     assert_eq!(notes.read("runs"), "ran\nran\n");
+}
+
+#[tokio::test]
+async fn the_retry_recipe_makes_up_for_a_failure_a_hang_and_a_crash_and_stops_after_a_success() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
+    let notes = Notes::new();
+    let hour = |job: &str, max_hold: &str| {
+        let mut host = retrying_host(&urls, &notes, job, max_hold);
+        host.env("REDLOCK_RESTART_GUARD", "off");
+        host
+    };
+    assert_status(&output(hour("exit 3", "2h")).await, 3);
+    assert_status(&output(hour(&notes.until_end(), "5s")).await, 76);
+
+    let mut crashing = hour(&notes.until_end(), "2h").spawn().unwrap();
+    notes.lines("runs", 3).await;
+    assert_status(&output(hour("", "2h")).await, 0);
+    crashing.kill().await.unwrap();
+    assert_eq!(notes.read("runs").lines().count(), 3);
+    eventually(async || lock_keys(&servers).await.is_empty()).await;
+
+    for _ in 0..3 {
+        let output = output(hour("", "2h")).await;
+        assert_status(&output, 0);
+        assert_eq!(
+            stdout(&output) + &stderr(&output),
+            "",
+            "cron would send it as mail"
+        );
+        assert_eq!(notes.read("runs").lines().count(), 4);
+    }
 }
 
 #[tokio::test]

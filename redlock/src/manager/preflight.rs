@@ -53,14 +53,22 @@ pub struct NodePreflight {
     #[deprecated(note = "use `ineligible`")]
     pub barred: Option<Cause>,
     short_down_after: Option<Duration>,
+    is_sharding_proxy: bool,
     /// The warnings about this node, without its name.
     problems: Vec<String>,
 }
 
 impl Preflight {
-    /// Returns whether a quorum of nodes is voting.
+    /// Returns whether a quorum of nodes is voting, and no node is a proxy that shards keys.
     pub fn has_quorum(&self) -> bool {
-        self.votes().has_quorum()
+        self.votes().has_quorum() && !self.has_sharding_proxy()
+    }
+
+    /// Returns whether a node is a proxy that shards keys. A single one is unsafe, because clients
+    /// count its vote, and it may be the only node that two quorums share.
+    #[doc(hidden)]
+    pub fn has_sharding_proxy(&self) -> bool {
+        self.nodes.iter().any(|node| node.is_sharding_proxy)
     }
 
     /// Returns one line for each node that keeps long counters, and for each one whose Sentinels
@@ -108,11 +116,11 @@ impl Redlock {
     /// It first looks at each node's role, version, `run_id`, persistence, eviction policy, memory
     /// and clock. It then tries locks on short-lived keys, which reveals missing permissions,
     /// missing release notices, cluster shards, proxies that shard, and nodes that exceed the node
-    /// timeout. With
-    /// Sentinel, it also checks the conditions for [staying safe across a failover](crate::safety).
+    /// timeout. With Sentinel, it also checks the conditions for [staying safe across a
+    /// failover](crate::safety).
     ///
     /// It waits up to two seconds longer than the node timeout for connections to be established,
-    /// and a slow node adds a few more node timeouts.
+    /// and a slow node makes it wait that long a few more times.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -306,6 +314,9 @@ impl NodeFindings {
             TrialResult::Failed(failure) => Some(failure),
             _ => self.report.as_ref().err().cloned(),
         };
+        let is_sharding_proxy = failure
+            .as_ref()
+            .is_some_and(|failure| failure.kind == FailureKind::ShardingProxy);
         let ineligible = self.rejection.or(failure).map(|failure| failure.cause);
         let long_counters = self.status.long_counters.filter(|_| self.report.is_ok());
         #[expect(deprecated, reason = "earlier programs read it")]
@@ -317,6 +328,7 @@ impl NodeFindings {
             restricts_names,
             long_counters: long_counters.map(long_lived_counters_note),
             short_down_after: self.status.short_down_after,
+            is_sharding_proxy,
             problems,
         }
     }
@@ -361,9 +373,9 @@ impl fmt::Display for Preflight {
             writeln!(f, "{note}")?;
         }
         f.write_str(
-            "this check cannot detect: FLUSHALL, a failover behind one address, a proxy that keeps \
-             connections open across a restart, or a clock change between a restart and the \
-             client's first contact",
+            "this check cannot detect: FLUSHALL, a failover behind one address, a proxy that routes \
+             by key prefix or keeps connections open across a restart, or a clock change between \
+             a restart and the client's first contact",
         )
     }
 }

@@ -11,6 +11,8 @@ use crate::status::OK;
 
 const RESTRICTED_NAMES_MESSAGE: &str = "names outside the Redis user's key patterns cannot \
     be locked; choose a --key-prefix that the user may access";
+const SHARDING_PROXY_MESSAGE: &str =
+    "locks are not safe, because a node seems to be a proxy that shards keys";
 
 pub(crate) async fn preflight(
     options: &options::Preflight,
@@ -32,7 +34,9 @@ pub(crate) async fn preflight(
         }
     }
     let quorum = preflight.has_quorum();
-    let votes = if locks_some_names && !quorum {
+    let votes = if preflight.has_sharding_proxy() {
+        SHARDING_PROXY_MESSAGE.to_owned()
+    } else if locks_some_names && !quorum {
         RESTRICTED_NAMES_MESSAGE.to_owned()
     } else {
         describe_votes(&preflight)
@@ -49,6 +53,8 @@ pub(crate) async fn preflight(
     )?;
     if quorum {
         fail_if_strict_and_warned(options, &preflight)
+    } else if preflight.has_sharding_proxy() {
+        Err(FatalError::unavailable(SHARDING_PROXY_MESSAGE))
     } else if locks_some_names {
         Err(FatalError::unavailable(
             "no quorum of lock nodes votes on every name",

@@ -120,3 +120,19 @@ async fn preflight_does_not_mistake_keys_that_vanish_during_its_trial_for_shardi
     assert_eq!(preflight.warnings, [""; 0]);
     assert!(has_flushed.load(Ordering::SeqCst));
 }
+
+#[tokio::test]
+async fn preflight_does_not_pass_a_node_that_leaves_the_check_for_sharding_unanswered() {
+    let server = RedisServer::start().await.unwrap();
+    let proxy = Proxy::with_hook(server.addr(), |_, bytes| {
+        if !String::from_utf8_lossy(bytes).contains("heal 64 ") {
+            return Delivery::Whole;
+        }
+        bytes.clear();
+        Delivery::ThenClose
+    });
+    let proxy = proxy.await;
+    let url = format!("redis://{}", proxy.addr());
+    let preflight = unguarded().nodes([url]).build().unwrap().preflight().await;
+    assert!(!preflight.has_quorum(), "{preflight}");
+}

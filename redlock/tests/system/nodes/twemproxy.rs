@@ -22,11 +22,17 @@ struct Twemproxy {
 
 impl Twemproxy {
     async fn before(servers: &[RedisServer]) -> Self {
+        Self::with_distribution(servers, "ketama").await
+    }
+
+    async fn with_distribution(servers: &[RedisServer], distribution: &str) -> Self {
         let (port, statistics) = (Port::draw().unwrap(), Port::draw().unwrap());
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("nutcracker.yml");
         let listen = port.addr();
-        let mut settings = format!("locks:\n  listen: {listen}\n  redis: true\n  servers:\n");
+        let mut settings = format!(
+            "locks:\n  listen: {listen}\n  redis: true\n  distribution: {distribution}\n  servers:\n"
+        );
         for (number, server) in servers.iter().enumerate() {
             // With a name, the server gets the same keys whatever its port is.
             settings += &format!("   - {}:1 server{number}\n", server.addr());
@@ -133,7 +139,24 @@ async fn preflight_fails_behind_a_sharding_twemproxy_and_leaves_only_the_users_k
     let guard = redlock.lock("job").await.unwrap();
     proxy.assert_preflight_names_sharding().await;
     assert_eq!(lock_keys(&servers).await, ["job"]);
+
+    // Clients count the proxy's vote, so two healthy nodes do not make up for it.
+    let healthy = RedisServer::fleet(2).await.unwrap();
+    let urls = [proxy.url(), healthy[0].url(), healthy[1].url()].join(",");
+    let preflight = against(&urls, &["preflight", "--node-timeout", "2s"]).await;
+    assert_status(&preflight, 69);
+    assert!(
+        stdout(&preflight).starts_with("locks are not safe"),
+        "{preflight:?}"
+    );
     guard.release().await.unwrap();
+}
+
+#[tokio::test]
+async fn preflight_fails_behind_a_twemproxy_that_picks_its_servers_at_random() {
+    let servers = three_servers_with_the_script().await;
+    let proxy = Twemproxy::with_distribution(&servers, "random").await;
+    proxy.assert_preflight_names_sharding().await;
 }
 
 /// The missing script also stops the clients of older releases, which are unsafe there.

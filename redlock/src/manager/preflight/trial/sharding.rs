@@ -6,11 +6,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 
 use super::{TrialLock, TrialResult, random_key};
 use crate::error::{Cause, FailureKind, NodeError, NodeFailure};
-use crate::node::{KeyState, Reply, Request, Response};
+use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::{Access, CONNECT_GRACE_PERIOD};
 use crate::round::WaitUntil;
 
@@ -23,7 +23,8 @@ const SHARDING_MESSAGE: &str = "the node is a proxy that shards keys over severa
     lock on several names can have two holders; a proxy must front a single server";
 
 impl TrialLock<'_> {
-    /// Marks a node as failed if it is a proxy that shards.
+    /// Marks a node as failed if it is a proxy that shards, or stops responding before that is
+    /// clear.
     pub(super) async fn fail_sharding_proxies(&mut self) {
         let nodes = &self.shared.nodes;
         let probe = async |node: usize| {
@@ -37,61 +38,87 @@ impl TrialLock<'_> {
             if is_whole_cluster || !is_suspect {
                 return None;
             }
-            self.probe_for_sharding(node).await
+            // Ignore a rejection, such as `CROSSSLOT`. The node then rejects such locks too.
+            self.probe_for_sharding(node).await.err().filter(|failure| {
+                failure.kind == FailureKind::ShardingProxy
+                    || matches!(failure.cause, Cause::Timeout | Cause::Refused)
+            })
         };
-        let errors = join_all((0..nodes.len()).map(probe)).await;
-        for ((outcome, name), error) in self.outcomes.iter_mut().zip(nodes.names()).zip(errors) {
-            if let Some(error) = error.filter(|error| error.kind() == FailureKind::ShardingProxy) {
-                *outcome = TrialResult::Failed(NodeFailure::new(name, &error));
+        let failures = join_all((0..nodes.len()).map(probe)).await;
+        for (outcome, failure) in self.outcomes.iter_mut().zip(failures) {
+            if let Some(failure) = failure {
+                *outcome = TrialResult::Failed(failure);
             }
         }
     }
 
-    /// Sets many keys in one call, and reads each of them alone. Returns the error that this has
-    /// revealed, if any.
-    async fn probe_for_sharding(&self, node: usize) -> Option<NodeError> {
+    /// Sets many keys in one call, checks that each of them can be found alone, and releases them.
+    async fn probe_for_sharding(&self, node: usize) -> Result<(), NodeFailure> {
         let keys: Arc<[String]> = (0..PROBE_KEY_COUNT)
             .map(|_| random_key(self.shared))
             .collect();
         let claim = self.shared.new_claim(&keys, Access::Exclusive, None);
         let set = Request::set_keys_without_lease(&claim, PROBE_KEY_TTL);
-        if let Some(Err(error)) = self.ask_node(node, set).await {
-            return Some(error);
-        }
-        let read = |keys: Arc<[String]>| self.ask_node(node, Request::Inspect { keys });
-        let alone = join_all(keys.iter().map(|key| read(Arc::from([key.clone()])))).await;
-        // Read the keys together last. If they are all still there, none of them was missing
-        // because it had expired, or because the server had lost it.
-        let together = read(Arc::clone(&keys)).await;
+        self.ask_node(node, set).await?;
+        let is_sharded = self.are_keys_hidden_alone(node, &keys).await;
         let release = Request::Release {
             claim,
             notify: false,
             keep: Duration::ZERO,
             ttl: PROBE_KEY_TTL,
         };
-        self.ask_node(node, release).await;
-
-        let has_free_key = |response: &Option<Response>| match response {
-            Some(Ok(Reply::Keys(states))) => Some(states.contains(&KeyState::Free)),
-            _ => None,
-        };
-        let is_missing_alone = alone.iter().any(|read| has_free_key(read) == Some(true));
-        if is_missing_alone && has_free_key(&together) == Some(false) {
-            let error = NodeError::new(Cause::Protocol, SHARDING_MESSAGE);
-            return Some(error.with_kind(FailureKind::ShardingProxy));
+        // Ignore a failure, because the keys expire soon anyway.
+        let _ = self.ask_node(node, release).await;
+        if !is_sharded? {
+            return Ok(());
         }
-        alone.into_iter().flatten().find_map(Result::err)
+        let error = NodeError::new(Cause::Protocol, SHARDING_MESSAGE);
+        let name = self.shared.nodes.names().nth(node).unwrap_or_default();
+        Err(NodeFailure::new(
+            name,
+            &error.with_kind(FailureKind::ShardingProxy),
+        ))
     }
 
-    /// Sends `request` to one node, and returns its response unless that is late. Allows extra time
-    /// for reloading the script, because a server behind a proxy may lack it.
-    async fn ask_node(&self, node: usize, request: Request) -> Option<Response> {
+    /// Whether one of `keys` is free when read alone, although all are held when read together.
+    async fn are_keys_hidden_alone(
+        &self,
+        node: usize,
+        keys: &[String],
+    ) -> Result<bool, NodeFailure> {
+        let has_free_key = async |keys: &[String]| {
+            let reply = self
+                .ask_node(node, Request::Inspect { keys: keys.into() })
+                .await?;
+            Ok(matches!(reply, Reply::Keys(states) if states.contains(&KeyState::Free)))
+        };
+        let alone = try_join_all(keys.chunks(1).map(has_free_key)).await?;
+        if !alone.contains(&true) {
+            return Ok(false);
+        }
+        // Read the keys together last. If they are all still there, none of them was free because
+        // it had expired, or because the server had lost it. Read them many times, because a proxy
+        // may also pick a server at random.
+        let together = try_join_all(keys.iter().map(|_| has_free_key(keys))).await?;
+        Ok(together.contains(&false))
+    }
+
+    /// Sends `request` to one node. Waits longer than a lock would, because the client may have to
+    /// reload the script many times if a server behind a proxy lacks it.
+    async fn ask_node(&self, node: usize, request: Request) -> Result<Reply, NodeFailure> {
         let nodes = &self.shared.nodes;
         let round = nodes.start_round(|number| (number == node).then(|| request.clone()));
-        let limit = nodes.limits.node_timeout;
-        let mut snapshot = nodes
-            .wait_and_snapshot(&round, WaitUntil::Complete, limit, CONNECT_GRACE_PERIOD)
+        let limit = nodes
+            .limits
+            .node_timeout
+            .saturating_add(CONNECT_GRACE_PERIOD);
+        let snapshot = nodes
+            .wait_and_snapshot(&round, WaitUntil::Complete, limit, Duration::ZERO)
             .await;
-        snapshot.responses[node].take()
+        let (_, reply) = snapshot
+            .replies(nodes)
+            .nth(node)
+            .expect("the index belongs to a node");
+        reply
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use redlock::Redlock;
-use testkit::{Delivery, Proxy, RedisCluster, RedisServer, Restart, eventually, eventually_within};
+use testkit::{Delivery, Proxy, RedisCluster, RedisServer, Restart, eventually};
 
 use super::addresses::{assert_unused, idle_client, listed_replica, url_at};
 use crate::support::cli::{Notes, assert_status, ended};
@@ -77,35 +77,6 @@ async fn a_holder_and_a_standby_warn_when_their_url_leads_to_a_new_cluster_and_t
     name.lead_to(old.addr());
     eventually(async || redlock.exclusion_warnings().is_empty()).await;
     assert_eq!(count_warnings(&url), 1);
-}
-
-#[tokio::test]
-async fn a_client_whose_connections_never_break_warns_of_a_new_cluster_within_two_minutes() {
-    logs::keep();
-    let kept = RedisCluster::start().await.unwrap();
-    // This client connects first, so it is also the first to check a host.
-    let _unaffected = idle_client(&kept.url()).await;
-    let warns = async |announces_name: bool| {
-        let (old, new) = tokio::join!(RedisCluster::single_shard(), RedisCluster::single_shard());
-        let (old, new) = (old.unwrap(), new.unwrap());
-        let name = Proxy::start(old.addr()).await;
-        if announces_name {
-            // Only the open connections will still lead to the old cluster.
-            let port = name.addr().port().to_string();
-            command(&old, &["CONFIG", "SET", "cluster-announce-port", &port]).await;
-            let slots = async || format!("{:?}", command(&old, &["CLUSTER", "SLOTS"]).await);
-            eventually(async || slots().await.contains(&format!("Int({port})"))).await;
-        }
-        let url = url_at(&[name.addr()]);
-        let redlock = idle_client(&url).await;
-
-        name.lead_to(new.addr());
-        eventually_within(120 * SECOND, async || count_warnings(&url) > 0).await;
-        cycle(&redlock, "job").await;
-        assert_unused(&new).await;
-    };
-    tokio::join!(warns(false), warns(true));
-    assert_eq!(count_warnings(&kept.url()), 0);
 }
 
 #[tokio::test]

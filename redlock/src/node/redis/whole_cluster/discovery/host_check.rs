@@ -62,15 +62,21 @@ impl HostCheck {
                     () = watched.wait_for_foreign_response() => {}
                     () = wait_for_foreign_seed(seeds.len(), new_hosts) => {}
                 }
-                let mut asked_at = Clock::System.now();
+                let mut foreign_at = Some(Clock::System.now());
                 sleep(CHECK_DELAY_AFTER_FOREIGN_RESPONSE).await;
                 loop {
-                    let is_in_use = watched.last_verified_at() > Some(asked_at);
-                    asked_at = Clock::System.now();
+                    let is_in_use = foreign_at.is_some() && watched.last_verified_at() > foreign_at;
+                    let asked_at = Clock::System.now();
                     let finding = check_hosts(new_hosts(), is_in_use).await;
+                    foreign_at = match finding {
+                        HostCheckResult::ForeignHost(_) | HostCheckResult::WouldMove => {
+                            Some(asked_at)
+                        }
+                        HostCheckResult::AllPass | HostCheckResult::Unclear => None,
+                    };
                     warnings.set_foreign_host(match &finding {
                         HostCheckResult::ForeignHost(host) => Some(host),
-                        HostCheckResult::AllPass | HostCheckResult::Unclear => None,
+                        _ => None,
                     });
                     if matches!(finding, HostCheckResult::AllPass) {
                         break;
@@ -101,7 +107,9 @@ enum HostCheckResult {
     AllPass,
     /// This host belongs to another cluster, and the client stays with its own.
     ForeignHost(Address),
-    /// A host has failed, or the client would move to the other cluster.
+    /// A host belongs to another cluster, and the client would move there.
+    WouldMove,
+    /// A host has failed.
     Unclear,
 }
 
@@ -119,9 +127,8 @@ async fn wait_for_foreign_seed(count: usize, new_hosts: impl Fn() -> Hosts) {
 }
 
 /// Checks all hosts of the URL. The client's cluster `is_in_use` if it has responded on the
-/// client's own connections since the previous check. The client then stays even if no new
-/// connection can reach that cluster, because its servers announce the names that now lead
-/// elsewhere.
+/// client's own connections since another cluster last turned up. The client then stays even if no
+/// new connection reaches its cluster, as when the servers announce the name that was repointed.
 async fn check_hosts(hosts: Hosts, is_in_use: bool) -> HostCheckResult {
     let found = timeout(
         SILENT_HOST_TIMEOUT,
@@ -132,7 +139,7 @@ async fn check_hosts(hosts: Hosts, is_in_use: bool) -> HostCheckResult {
     if matches!(finding, HostCheckResult::ForeignHost(_)) {
         let known = timeout(CLUSTER_SWITCH_TIMEOUT, find_known_server(&hosts)).await;
         if matches!(known, Ok(None)) && !is_in_use {
-            return HostCheckResult::Unclear;
+            return HostCheckResult::WouldMove;
         }
     }
     finding

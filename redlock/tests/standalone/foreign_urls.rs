@@ -59,6 +59,10 @@ fn parameters_that_agree_with_the_url_get_no_warning() {
 fn unknown_url_parameters_are_accepted_with_a_warning_that_names_them() {
     for (url, words) in [
         (
+            "redis://a?timeout=1 redis://b",
+            "only the first URL is used",
+        ),
+        (
             "redis://host?socket_timeout=5&family=6",
             "`socket_timeout`, `family`",
         ),

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
-use redlock::RestartGuard;
 use redlock::protocol::DEFAULT_TTL;
+use redlock::{RedisNode, RestartGuard};
 
 pub(crate) use self::values::{
-    BARE_NUMBER_HINT, Wait, format_flag_time, parse_restart_guard, parse_time,
+    Wait, format_excessive_time, format_flag_time, parse_restart_guard, parse_time,
 };
 use self::values::{parse_slots, parse_wait};
 
@@ -150,6 +150,16 @@ impl Run {
             .collect()
     }
 
+    /// Returns a warning if a lock name is probably a further URL that was meant for `--nodes`.
+    pub(crate) fn stray_url_warning(&self) -> Option<String> {
+        let is_url = |name: &String| RedisNode::open(name).is_ok();
+        (!self.nodes.nodes.is_empty() && self.names.iter().any(is_url)).then(|| {
+            "a node URL is being locked as a name, and not used as a node; separate the URLs of \
+             --nodes with commas, or pass such a name with --resource"
+                .to_owned()
+        })
+    }
+
     /// Returns the lease's ttl. As in the library, `--ttl` is raised to cover `--at-least`, but not
     /// beyond `--max-ttl`.
     pub(crate) fn effective_ttl(&self) -> Duration {
@@ -233,10 +243,10 @@ pub(crate) struct Release {
 
 /// Check the state of every node and whether it votes, and say what to fix.
 ///
-/// The check takes a short-lived test lock, so give it the same --key-prefix as `run`.
+/// The check takes short-lived test locks, so give it the same --key-prefix as `run`.
 ///
-/// Exit status: 0 if a quorum of nodes votes, otherwise 69. With --strict, any warning also results
-/// in 69.
+/// Exit status: 0 if a quorum of nodes votes and none is a proxy that shards keys, otherwise 69.
+/// With --strict, any warning also results in 69.
 #[derive(Debug, Args)]
 pub(crate) struct Preflight {
     /// Show every node, and list the problems that preflight cannot detect.

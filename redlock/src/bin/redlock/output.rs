@@ -10,7 +10,7 @@ use std::time::Duration;
 use redlock::{Cause, LockError, LossReason, NodeFailure, TtlProblem};
 use serde_json::{Map, Value, json};
 
-use crate::options::{BARE_NUMBER_HINT, format_flag_time};
+use crate::options::{format_excessive_time, format_flag_time};
 use crate::status::{
     COMMAND_NOT_FOUND, COMMAND_NOT_STARTABLE, CONTENDED, LOCK_LOST, SYSTEM_ERROR, UNAVAILABLE,
     USAGE_ERROR,
@@ -319,9 +319,8 @@ impl From<LockError> for FatalError {
                 problem: TtlProblem::AboveMax { max_ttl },
                 ..
             } => Self::usage(format!(
-                "--at-least: {} is too long ({BARE_NUMBER_HINT}): with --shared, at most the \
-                 --max-ttl of {} is allowed",
-                format_flag_time(*ttl),
+                "--at-least: {} is too long: with --shared, at most the --max-ttl of {} is allowed",
+                format_excessive_time(*ttl),
                 format_flag_time(*max_ttl),
             )),
             LockError::InvalidTtl {
@@ -329,8 +328,8 @@ impl From<LockError> for FatalError {
                 problem: TtlProblem::AboveWeek,
                 ..
             } => Self::usage(format!(
-                "--at-least: {} is too long ({BARE_NUMBER_HINT}): at most a week is allowed",
-                format_flag_time(*ttl),
+                "--at-least: {} is too long: at most a week is allowed",
+                format_excessive_time(*ttl),
             )),
             _ => Self::usage(message),
         }

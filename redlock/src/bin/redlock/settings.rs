@@ -8,7 +8,7 @@ use redlock::node::{TlsFiles, has_tls, mask_urls, split_urls};
 use redlock::{Builder, ConfigError, Node as _, RedisNode, Redlock, RestartGuard};
 
 use crate::options::{
-    BARE_NUMBER_HINT, NodeOptions, format_flag_time, parse_restart_guard, parse_time,
+    NodeOptions, format_excessive_time, format_flag_time, parse_restart_guard, parse_time,
     suggest_ttl_flags,
 };
 use crate::output::{FatalError, Output};
@@ -151,20 +151,18 @@ impl NodeUrls {
                 format!("{flag}: {} is too short: {problem}", format_flag_time(ttl))
             }
             &ConfigError::MaxTtlBelowTtl { max_ttl, ttl } => format!(
-                "--ttl: {} is longer than the --max-ttl of {} ({BARE_NUMBER_HINT}); use a shorter \
-                 one, or {}",
-                format_flag_time(ttl),
+                "--ttl: {} is longer than the --max-ttl of {}; use a shorter one, or {}",
+                format_excessive_time(ttl),
                 format_flag_time(max_ttl),
                 suggest_ttl_flags(ttl, max_ttl),
             ),
-            &ConfigError::MaxTtlTooLong { max_ttl, allowed } => {
-                let max_ttl = format_flag_time(max_ttl);
-                format!(
-                    "--max-ttl: {max_ttl} is longer than the --remember-tokens of {} \
-                     ({BARE_NUMBER_HINT}); use a shorter one, or `--remember-tokens {max_ttl}`",
-                    format_flag_time(allowed),
-                )
-            }
+            &ConfigError::MaxTtlTooLong { max_ttl, allowed } => format!(
+                "--max-ttl: {} is longer than the --remember-tokens of {}; use a shorter one, or \
+                 `--remember-tokens {}`",
+                format_excessive_time(max_ttl),
+                format_flag_time(allowed),
+                format_flag_time(max_ttl),
+            ),
             ConfigError::InvalidCertificate { flag, .. } => format!("{flag}: {error}"),
             ConfigError::HiddenRestarts { node } => format!(
                 "{}: restarts of the shards of `{node}` cannot be detected; to accept that risk, \

@@ -96,6 +96,10 @@ pub(super) fn parse(url: &str) -> Result<ServerUrl, ConfigError> {
         .map_err(|reason| invalid_url(url, suggest_supported_form(url).unwrap_or(reason)))?;
     let warning = parameters::check_for_conflicts_and_ignored(url, &info)
         .map_err(|reason| invalid_url(url, reason))?;
+    // Further URLs can hide in the value of a parameter that is ignored.
+    let unused = has_several_urls(url)
+        .then(|| format!("only the first URL is used; {MISSING_COMMA_MESSAGE}"));
+    let warning = unused.or(warning);
     Ok(ServerUrl { info, warning })
 }
 
@@ -130,12 +134,17 @@ pub(super) fn missing_feature_error(url: &str, feature: &str) -> ConfigError {
 
 /// Returns the error for `url`. Ignores `reason` if `url` is several URLs with spaces between them.
 fn invalid_url(url: &str, mut reason: String) -> ConfigError {
-    let mut rests = url.split_whitespace().skip(1);
-    if rests.any(|rest| scheme(rest).is_some()) {
+    if has_several_urls(url) {
         reason = MISSING_COMMA_MESSAGE.to_owned();
     }
     let url = masked(url);
     ConfigError::InvalidUrl { url, reason }
+}
+
+/// Whether another URL follows in `text` after a space.
+fn has_several_urls(text: &str) -> bool {
+    let mut rests = text.split_whitespace().skip(1);
+    rests.any(|rest| scheme(rest).is_some())
 }
 
 fn parse_connection_info(url: &str) -> Result<ConnectionInfo, String> {
@@ -185,6 +194,10 @@ fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
     let parsed = Url::parse(url)
         .map_err(|error| format!("{error}; {EXPECTED_SERVER_URL_MESSAGE}{encoding}"))?;
     match parsed.scheme() {
+        // Further URLs would become part of the path, which messages show.
+        _ if url.split('?').next().is_some_and(has_several_urls) => {
+            return Err(MISSING_COMMA_MESSAGE.to_owned());
+        }
         "unix" | "redis+unix" | "valkey+unix" => return Ok(()),
         "rediss" | "valkeys" if !has_tls => {
             return Err("TLS needs the feature `tls` of the crate `redlock`".to_owned());

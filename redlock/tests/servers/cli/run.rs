@@ -335,3 +335,18 @@ async fn run_writes_json_events_to_stderr_and_leaves_stdout_to_the_job() {
     assert_eq!(events[0]["fence"].to_string(), stdout(&output).trim());
     assert_eq!(events[0]["resources"], serde_json::json!(["job"]));
 }
+
+#[tokio::test]
+async fn run_warns_if_spaces_have_turned_the_urls_of_nodes_into_lock_names() {
+    let servers = RedisServer::fleet(2).await.unwrap();
+    let (one, other) = (servers[0].url(), servers[1].url());
+    for (options, warns) in [
+        (&["--nodes", &one, &other][..], true),
+        (&["--nodes", &one, "--resource", &other], false),
+        (&["--nodes", &one, "https://example.com"], false),
+    ] {
+        let ran = output(script(&servers, options, "true")).await;
+        assert_status(&ran, 0);
+        assert_eq!(stderr(&ran).contains("with commas"), warns, "{ran:?}");
+    }
+}

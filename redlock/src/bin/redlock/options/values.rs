@@ -5,10 +5,7 @@ use std::time::Duration;
 use redlock::{MAX_ANY_NAMES, RestartGuard};
 
 const TIME_FORMAT_HINT: &str =
-    "expected seconds, or times with a unit, such as 500ms, 10s, 5m or 1h30m";
-/// The hint for a time that is too long, which the user may have meant as milliseconds.
-pub(crate) const BARE_NUMBER_HINT: &str =
-    "a bare number means seconds, so write 500ms for milliseconds";
+    "expected whole seconds, or times with a unit, such as 500ms, 10s, 5m or 1h30m";
 const RESTART_GUARD_HINT: &str = "expected max-ttl, off or whole seconds from 1 to 86400";
 
 /// How long to wait for a lock.
@@ -68,6 +65,18 @@ pub(crate) fn format_flag_time(time: Duration) -> String {
         .replace(' ', "")
 }
 
+/// Formats a `time` that is too long. Adds a hint if the command line has it as a bare number,
+/// because the user may have meant milliseconds.
+pub(crate) fn format_excessive_time(time: Duration) -> String {
+    let (text, seconds) = (format_flag_time(time), time.as_secs().to_string());
+    let mut ours = std::env::args_os().take_while(|arg| arg != "--");
+    if ours.any(|arg| arg.to_string_lossy().rsplit('=').next() == Some(&seconds)) {
+        format!("{text} (a bare number means seconds; for milliseconds, write {seconds}ms)")
+    } else {
+        text
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -79,6 +88,10 @@ mod tests {
         assert_eq!(parse_wait("1m 30s"), Ok(Wait::For(Duration::from_secs(90))));
         assert_eq!(parse_wait("forever"), Ok(Wait::Forever));
         assert_eq!(parse_wait("15"), Ok(Wait::For(Duration::from_secs(15))));
-        assert!(parse_wait("1.5").unwrap_err().contains("expected seconds"));
+        assert!(
+            parse_wait("1.5")
+                .unwrap_err()
+                .contains("expected whole seconds")
+        );
     }
 }

@@ -125,8 +125,8 @@ impl LockRequest {
     /// When the limit is reached, the lease is lost with the reason
     /// [`MaxHold`](crate::LossReason::MaxHold). Its keys remain until the guard is dropped or they
     /// expire, so if the holder is stuck, other clients may have to wait up to one more ttl. They
-    /// then get the lock even if the holder is still working, unless [`run`](Self::run) has
-    /// cancelled its work.
+    /// then get the lock even if the holder is still working. [`run`](Self::run) cancels the work
+    /// at the limit.
     pub fn max_hold(mut self, max_hold: Duration) -> Self {
         self.settings.options.max_hold = Some(max_hold);
         self

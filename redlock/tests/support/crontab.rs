@@ -33,10 +33,14 @@ pub(crate) fn retrying_host(urls: &[String], notes: &Notes, rest: &str, max_hold
     let page = Document::read("redlock/docs/command.md");
     let job = format!("(echo ran >> {}; {rest})", notes.quoted("runs"));
     let script = &page.in_language("sh").next().unwrap().text;
+    // Tests share the processor.
+    let patient = (" run ", " run --node-timeout 5s ");
     let script = script
+        .replace(patient.0, patient.1)
         .replace("/usr/local/bin/redlock", PROGRAM)
         .replace("/usr/local/bin/report.sh", &job);
     let changes = [
+        patient,
         ("/usr/local/bin/report-once.sh", "/bin/sh -c \"$0\""),
         ("--max-hold 2h", &format!("--max-hold {max_hold}")),
     ];

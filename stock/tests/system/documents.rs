@@ -18,6 +18,7 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("redlock/README.md", "toml", "examples/quickstart"),
     ("redlock/docs/command.md", "crontab", "redlock's tests"),
     ("redlock/docs/command.md", "ini", "redlock's tests"),
+    ("redlock/docs/command.md", "sh", "redlock's tests"),
     ("redlock/docs/comparison.md", "rust", "redlock's tests"),
     ("redlock/docs/guide.md", "rust", "doc tests"),
     ("redlock/docs/guide.md", "rust,ignore", "examples/web"),

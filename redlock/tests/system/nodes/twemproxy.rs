@@ -6,11 +6,13 @@ use std::process::{Command, Stdio};
 use futures_util::future::join_all;
 use redlock::{Cause, Guard, LockError, Redlock};
 use tempfile::TempDir;
-use testkit::{PATIENCE, Port, Process, RedisServer, Reply, Restart};
+use testkit::{Mode, PATIENCE, Port, Process, Proxy, RedisServer, Reply, Restart};
 
 use crate::support::cli::{assert_status, stdout};
 use crate::support::users::against;
-use crate::support::{LONG_TTL, SECOND, command, connected, lock_keys, scripts_run, unguarded};
+use crate::support::{
+    LONG_TTL, SECOND, command, connected, lock_keys, millis, scripts_run, unguarded,
+};
 
 /// A twemproxy that shards keys over its servers.
 struct Twemproxy {
@@ -34,7 +36,7 @@ impl Twemproxy {
             "locks:\n  listen: {listen}\n  redis: true\n  distribution: {distribution}\n  servers:\n"
         );
         for (number, server) in servers.iter().enumerate() {
-            // With a name, the server gets the same keys whatever its port is.
+            // With a name, the server gets the same keys on any port.
             settings += &format!("   - {}:1 server{number}\n", server.addr());
         }
         std::fs::write(&file, settings).unwrap();
@@ -157,6 +159,24 @@ async fn preflight_fails_behind_a_twemproxy_that_picks_its_servers_at_random() {
     let servers = three_servers_with_the_script().await;
     let proxy = Twemproxy::with_distribution(&servers, "random").await;
     proxy.assert_preflight_names_sharding().await;
+}
+
+/// Reloading the script again and again takes longer than the node timeout there.
+#[tokio::test]
+async fn preflight_names_sharding_if_a_distant_twemproxy_has_servers_without_the_script() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let proxy = Twemproxy::before(&servers).await;
+    let network = Proxy::start(proxy.port.addr()).await;
+    network.set(Mode::Delay(millis(2)));
+    for _ in 0..3 {
+        let builder = unguarded().nodes([format!("redis://{}", network.addr())]);
+        let redlock = builder.node_timeout(millis(50)).build().unwrap();
+        let preflight = redlock.preflight().await;
+        assert!(
+            preflight.to_string().contains("proxy that shards"),
+            "{preflight}"
+        );
+    }
 }
 
 /// The missing script also stops the clients of older releases, which are unsafe there.

@@ -213,9 +213,9 @@ impl LockRequest {
     /// `work` is cancelled at its next await.
     ///
     /// That does not cancel a task that `work` has started with `tokio::spawn`, so the task keeps
-    /// running without the lock. Spawn such tasks on a `tokio::task::JoinSet` that
-    /// `work` owns, which aborts them when it is dropped. Nothing can abort a running
-    /// `spawn_blocking` task, so let it check [`Lease::is_valid`] between steps.
+    /// running without the lock. Spawn such tasks on a `tokio::task::JoinSet` that `work` owns,
+    /// which aborts them when it is dropped. Nothing can abort a running `spawn_blocking` task, so
+    /// let it check [`Lease::is_valid`] between steps.
     ///
     /// `work` must be an async closure, so write `async |lease| { … }` rather than
     /// `|lease| async { … }`. The compiler rejects the second form with "implementation of

@@ -142,7 +142,7 @@ impl NodeUrls {
             .map_err(|error| self.usage_error(&error, options))
     }
 
-    /// Describes `error` with the names of the flags, instead of those of the builder's settings.
+    /// Describes `error` in terms of the command's flags, rather than the builder's settings.
     fn usage_error(&self, error: &ConfigError, options: &NodeOptions) -> FatalError {
         FatalError::usage(match error {
             &ConfigError::InvalidTtl { ttl, problem } => {

@@ -38,7 +38,8 @@ impl TrialLock<'_> {
             if is_whole_cluster || !is_suspect {
                 return None;
             }
-            // Ignore a rejection, such as `CROSSSLOT`. The node then rejects such locks too.
+            // Ignore a rejection, such as `CROSSSLOT`, because the node would reject a lock on
+            // these keys too.
             self.probe_for_sharding(node).await.err().filter(|failure| {
                 failure.kind == FailureKind::ShardingProxy
                     || matches!(failure.cause, Cause::Timeout | Cause::Refused)
@@ -60,7 +61,7 @@ impl TrialLock<'_> {
         let claim = self.shared.new_claim(&keys, Access::Exclusive, None);
         let set = Request::set_keys_without_lease(&claim, PROBE_KEY_TTL);
         self.ask_node(node, set).await?;
-        let is_sharded = self.are_keys_hidden_alone(node, &keys).await;
+        let is_sharded = self.are_keys_only_found_together(node, &keys).await;
         let release = Request::Release {
             claim,
             notify: false,
@@ -81,7 +82,7 @@ impl TrialLock<'_> {
     }
 
     /// Whether one of `keys` is free when read alone, although all are held when read together.
-    async fn are_keys_hidden_alone(
+    async fn are_keys_only_found_together(
         &self,
         node: usize,
         keys: &[String],

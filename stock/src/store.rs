@@ -34,7 +34,7 @@ pub mod lock_nodes;
 mod log;
 pub mod page;
 mod products;
-mod pruning;
+pub(crate) mod pruning;
 mod records;
 mod schema;
 mod shared_query;

@@ -18,11 +18,8 @@ use crate::instance::lock_nodes;
 use crate::redis_address::RedisAddress;
 use crate::repository::RowLock;
 use crate::settings::{Settings, SettingsError, Shown, WarmEntry, WarmList, accept_skus, shown};
-use crate::store::{self, DatabaseUrl, Store};
-
-/// How far `--before` may be ahead of the database's clock, so that a script can pass its own
-/// current time.
-const MAX_CUTOFF_AHEAD_OF_DATABASE: Duration = Duration::from_secs(60);
+use crate::store::pruning::{MAX_CLOCK_DIFFERENCE, earlier_of_both_clocks};
+use crate::store::{self, DatabaseUrl, Store, StoreError};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
@@ -265,7 +262,7 @@ impl Logs {
                     .await
                     .with_context(|| url.to_string())?;
                 ensure_past(time, now)?;
-                store.prune(time.min(now)).await
+                prune_before(&store, time, earlier_of_both_clocks(now)).await
             }
             Cutoff::Age(age) => store.prune_older_than(age).await,
         };
@@ -352,9 +349,24 @@ fn parse_cutoff(text: &str) -> Result<Cutoff, &'static str> {
         .map_err(|_| "expected 2026-01-31, 2026-01-31T12:00:00Z or an age like 90d")
 }
 
-/// Rejects a time in the future, which would delete even the newest request ids.
+/// Prunes up to `time`, or not at all if that is in the future. Pruning up to `now` instead would
+/// delete the whole log.
+async fn prune_before(
+    store: &Store,
+    time: SystemTime,
+    now: SystemTime,
+) -> Result<(u64, u64), StoreError> {
+    if time > now + MAX_CLOCK_DIFFERENCE {
+        tracing::warn!("--before is in the future by this machine's clock, so nothing is pruned");
+        return Ok((0, 0));
+    }
+    store.prune(time.min(now)).await
+}
+
+/// Rejects a time in the future, which would delete even the newest request ids. A small difference
+/// is allowed, so that a script can pass its own current time.
 fn ensure_past(time: SystemTime, now: SystemTime) -> Result<(), SettingsError> {
-    if time <= now + MAX_CUTOFF_AHEAD_OF_DATABASE {
+    if time <= now + MAX_CLOCK_DIFFERENCE {
         return Ok(());
     }
     let [time, now] = [time, now].map(humantime::format_rfc3339_seconds);

@@ -12,6 +12,9 @@ use super::records::writes::pruned_versions_statement;
 use super::{MAX_PAGE, PageSize, Store, StoreError, log};
 use crate::domain::operation::StockKey;
 
+/// How far two clocks may differ before one of them is considered wrong.
+pub(crate) const MAX_CLOCK_DIFFERENCE: Duration = Duration::from_secs(60);
+
 const SELECT_OLDEST_ENTRIES: Sql = Sql {
     mysql: concat!(
         "SELECT id, request_id, stock_id, variant_id, warehouse_id, version, ",
@@ -56,9 +59,10 @@ impl Store {
         }
     }
 
-    /// Like [`prune`](Self::prune), with an age that is measured by the database's clock.
+    /// Like [`prune`](Self::prune), for what has reached this age by both the database's clock and
+    /// this machine's.
     pub(crate) async fn prune_older_than(&self, age: Duration) -> Result<(u64, u64), StoreError> {
-        let before = self.database_time().await?.checked_sub(age);
+        let before = earlier_of_both_clocks(self.database_time().await?).checked_sub(age);
         self.prune(before.unwrap_or(SystemTime::UNIX_EPOCH)).await
     }
 
@@ -103,6 +107,23 @@ impl Store {
         session.commit().await?;
         Ok(oldest.len() as u64)
     }
+}
+
+/// Returns the database's current time or this machine's, whichever is earlier, and warns if they
+/// differ. Pruning cannot be undone, so one clock that is ahead must not make anything look old.
+pub(crate) fn earlier_of_both_clocks(database: SystemTime) -> SystemTime {
+    let local = SystemTime::now();
+    let earlier = database.min(local);
+    if earlier + MAX_CLOCK_DIFFERENCE < database.max(local) {
+        tracing::warn!(
+            database_time = %humantime::format_rfc3339_seconds(database),
+            machine_time = %humantime::format_rfc3339_seconds(local),
+            "the clocks of the database and of this machine differ, so pruning uses the earlier \
+             time; correct the wrong clock. If the database's is behind, stop pruning first, \
+             because what it has stored since will look older than it is"
+        );
+    }
+    earlier
 }
 
 /// An entry that may be pruned.
@@ -156,7 +177,9 @@ async fn find_prunable_entries(
         if whole == 0
             && let Some(obstacle) = entries.get(old)
         {
-            warn_if_in_future(obstacle, session.database_time().await?);
+            // Use the later clock, so that one that is behind cannot blame a correct entry.
+            let now = session.database_time().await?.max(SystemTime::now());
+            warn_if_in_future(obstacle, now);
         }
         if (old as u64) < limit || whole as u64 >= page {
             entries.truncate(whole);

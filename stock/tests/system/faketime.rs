@@ -1,11 +1,13 @@
-//! Instances and commands whose clock is wrong, through libfaketime. The database's clock is right.
+//! Instances, commands and databases whose clock is wrong, through libfaketime.
 
-use testkit::{PATIENCE, RedisServer};
+use std::time::{Duration, SystemTime};
+
+use testkit::{PATIENCE, RedisServer, SqlServer};
 
 use crate::support::backends::Backend;
 use crate::support::files::Shop;
 
-const CLOCKS: [&str; 2] = ["+365d", "-365d"];
+const CLOCKS_DIFFER: &str = "the clocks of the database and of this machine differ";
 
 fn shop_with_clock(backend: &Backend, offset: &str, settings: &[(&str, &str)]) -> Shop {
     let library = testkit::libfaketime().unwrap();
@@ -20,8 +22,7 @@ fn shop_with_clock(backend: &Backend, offset: &str, settings: &[(&str, &str)]) -
 
 /// Ships three orders: 91 days ago, 89 days ago and now. The first has 4 of the 10 log entries,
 /// counting the one that creates the record.
-async fn with_three_orders() -> Backend {
-    let backend = Backend::mariadb().await;
+async fn ship_three_orders(backend: &Backend) {
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     shop.apply("sku,quantity\nMUG,9\n").await.is_clean();
     for days in [91, 89, 0] {
@@ -37,44 +38,71 @@ async fn with_three_orders() -> Backend {
             backend.by_hand(&update).await;
         }
     }
-    backend
 }
 
-async fn assert_only_the_first_order_is_pruned(backend: &Backend) {
+/// Ships three orders and books a delivery, and then prunes with these clocks in every way.
+async fn prune_with_clocks(of_instance: &str, of_database: &str) {
+    let clock = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&clock, "+0d").unwrap();
+    let server = SqlServer::builder()
+        .env("LD_PRELOAD", testkit::libfaketime().unwrap())
+        .env(
+            "FAKETIME_TIMESTAMP_FILE",
+            clock.path().display().to_string(),
+        )
+        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned());
+    let backend = Backend::on(server.start().await.unwrap()).await;
+    ship_three_orders(&backend).await;
+    let shop = shop_with_clock(&backend, of_instance, &[("STOCK_RETENTION", "90d")]);
+    let deliver = async || shop.apply_with("sku,qty\nMUG,5\n", &["--add=7"]).await;
+    deliver()
+        .await
+        .is(0, "0 created, 1 added to, 0 already booked");
+    backend.server().kill().await.unwrap();
+    std::fs::write(&clock, of_database).unwrap();
+    backend.server().restart().await.unwrap();
+
+    let is_behind = [of_instance, of_database].contains(&"-365d");
+    let service = shop.serve().await;
+    let awaited = if is_behind {
+        CLOCKS_DIFFER
+    } else {
+        "closed holds were removed"
+    };
+    service.logged(awaited, PATIENCE).await.unwrap();
+    let prune = async |before: &str| shop.run(&["logs", "prune", "--before", before]).await;
+    let by_age = prune("90d").await;
+    let tomorrow = SystemTime::now() + Duration::from_secs(86_400);
+    let by_date = prune(&humantime::format_rfc3339(tomorrow).to_string()).await;
+
     let counts =
         "SELECT COUNT(*) FROM product_stock_logs UNION ALL SELECT COUNT(*) FROM stock_holds";
-    assert_eq!(backend.by_hand(counts).await, [Some(6), Some(2)]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn retention_measures_ages_by_the_clock_of_the_database() {
-    for offset in CLOCKS {
-        let backend = with_three_orders().await;
-        let shop = shop_with_clock(&backend, offset, &[("STOCK_RETENTION", "90d")]);
-        let service = shop.serve().await;
-        let removed = service.logged("closed holds were removed", PATIENCE);
-        removed.await.unwrap();
-        assert_only_the_first_order_is_pruned(&backend).await;
+    let kept = if is_behind { [11, 3] } else { [7, 2] };
+    assert_eq!(backend.by_hand(counts).await, kept.map(Some));
+    deliver()
+        .await
+        .is(0, "0 created, 0 added to, 1 already booked");
+    by_date.complains("", "in the future");
+    let date_status = if of_database == "+365d" { 0 } else { 2 };
+    assert_eq!([by_age.status, by_date.status], [0, date_status].map(Some));
+    if of_instance == of_database {
+        by_age.is_clean();
+    } else {
+        by_age.complains("", CLOCKS_DIFFER).has_messages(1);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn logs_prune_judges_ages_and_dates_by_the_clock_of_the_database() {
-    for offset in CLOCKS {
-        let backend = with_three_orders().await;
-        let shop = shop_with_clock(&backend, offset, &[]);
-        let prune = async |before: &str| shop.run(&["logs", "prune", "--before", before]).await;
-        let date_in = async |days: i32| {
-            let select = format!("SELECT UTC_DATE() + INTERVAL {days} DAY");
-            let rows = backend.database().query(&select).await.unwrap();
-            rows[0][0].clone().unwrap()
-        };
-        let said = prune(&date_in(2).await).await;
-        assert_eq!(said.status, Some(2), "{said:#?}");
-        said.complains("stock: ", "in the future");
-        prune(&date_in(-100).await).await.is_clean();
-        prune("90d").await.is_clean();
-        assert_only_the_first_order_is_pruned(&backend).await;
+async fn pruning_keeps_recent_entries_whatever_the_clock_of_the_instance() {
+    for offset in ["+0d", "+365d", "-365d"] {
+        prune_with_clocks(offset, "+0d").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pruning_keeps_recent_entries_whatever_the_clock_of_the_database() {
+    for offset in ["+365d", "-365d"] {
+        prune_with_clocks("+0d", offset).await;
     }
 }
 

@@ -54,7 +54,7 @@ impl SqlBuilder {
     }
 
     /// Adds a variable to the environment of a server that is a child process.
-    pub(super) fn env(mut self, name: &str, value: String) -> Self {
+    pub fn env(mut self, name: &str, value: String) -> Self {
         self.env.push((name.to_owned(), value));
         self
     }

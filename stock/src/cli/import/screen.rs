@@ -43,7 +43,7 @@ impl<'a> Screen<'a> {
             "database: {database}\ncolumns: {}",
             file.columns()
         ));
-        if let Some(unread) = file.columns().list_unread_columns() {
+        if let Some(unread) = file.list_unread_columns() {
             print_line(format_args!("unread columns: {unread}"));
         }
         if let Some(warehouse) = file.assumed_warehouse() {

@@ -64,7 +64,7 @@ impl Tally {
             RowOutcome::Removed(_) => &mut self.removals,
             RowOutcome::Existing => &mut self.existing,
             RowOutcome::Changed(plan) if plan.regroups.is_some() => return,
-            RowOutcome::Changed(_) | RowOutcome::Unchanged => &mut self.unchanged,
+            RowOutcome::Changed(_) | RowOutcome::Unchanged(_) => &mut self.unchanged,
             RowOutcome::Blank => &mut self.blank,
             RowOutcome::Repeated => &mut self.repeated,
             RowOutcome::Invalid(_) => &mut self.invalid,

@@ -63,7 +63,7 @@ impl BookedUnits {
                     columns,
                 ));
             }
-            None if units.get() == 0 && record.is_some() => return RowOutcome::Unchanged,
+            None if units.get() == 0 && record.is_some() => return RowOutcome::Unchanged(None),
             None => {}
         }
         let present = record.map_or(0, |record| record.levels.stock());

@@ -17,8 +17,9 @@ use crate::store::PageSize;
 #[derive(Debug)]
 pub(crate) enum RowOutcome {
     Changed(Box<RowPlan>),
-    /// The record has this stock already.
-    Unchanged,
+    /// The record has this stock already. A count keeps its plan, because the row may still need a
+    /// warning.
+    Unchanged(Option<Box<RowPlan>>),
     /// Another import of the same delivery has already added this row's units.
     Booked,
     /// The row has no quantity, and leaves its record alone.
@@ -158,7 +159,7 @@ pub(super) async fn decide_row_outcome(
     Ok(if sets_stock || plan.assigns_sku || regroups.is_some() {
         RowOutcome::Changed(Box::new(plan))
     } else if quantity.is_some() || has_only_products {
-        RowOutcome::Unchanged
+        RowOutcome::Unchanged(Some(Box::new(plan)))
     } else {
         RowOutcome::Blank
     })

@@ -14,14 +14,17 @@ use crate::files::read::number::MAX_SPREADSHEET_DIGITS;
 use crate::files::read::rows::{ColumnUnits, RowEntry};
 use crate::inventory::{Error, Inventory};
 
-/// The warnings about the changes of a batch.
+/// The warnings about the rows of a batch, including those that confirm the present stock.
 pub(super) async fn for_changes(
     inventory: &Inventory,
     columns: &Columns,
     survey: &FirstPassFindings,
     outcomes: &[RowOutcome],
 ) -> Result<Vec<RowProblem>, Error> {
-    let plans: Vec<_> = outcomes.iter().filter_map(RowOutcome::plan).collect();
+    let plans = Vec::from_iter(outcomes.iter().filter_map(|outcome| match outcome {
+        RowOutcome::Unchanged(plan) => plan.as_deref(),
+        other => other.plan(),
+    }));
     let raised = plans
         .iter()
         .filter_map(|plan| record_raised_without_expected(plan));
@@ -32,7 +35,8 @@ pub(super) async fn for_changes(
     for plan in plans {
         warnings.extend(lookalike_name_warning(plan, columns, survey));
         warnings.extend(shortage_warning(plan, columns));
-        if plan.creates_record() || plan.record_to_reset().is_some() {
+        let is_count = plan.row.quantity.is_some() && plan.adds.is_none();
+        if plan.creates_record() || is_count {
             warnings.extend(units_not_for_sale_warning(plan, columns));
             warnings.extend(orders_subtracted_twice_warning(plan, columns));
             warnings.extend(restores_shipped_units_warning(plan, columns, &last_actions));

@@ -43,6 +43,9 @@ pub(super) struct HeaderMismatch {
     pub(super) listed: String,
     /// Whether the row looks like data, because it contains a number and no known header.
     pub(super) is_data: bool,
+    /// Whether the row may be data despite a known header, which can be a value such as the item
+    /// type `Inventory`.
+    pub(super) may_be_data: bool,
 }
 
 /// The headers of a file, and the position of each role.
@@ -385,12 +388,18 @@ impl Columns {
             .map(|cell| quoted(cell))
             .collect();
         let known = known.iter().sum::<usize>() + named.iter().filter(is_there).count();
+        let has_number = headers.iter().any(|cell| is_number(cell));
+        let has_gap = headers.len() < self.headers.len();
+        let is_uncounted_item = has_gap && self.has_any_header(FALLBACK_STOCK_LEVEL_HEADERS);
+        let is_surely_header =
+            self.has_any_header(SKU_HEADERS) || named.iter().any(|named| is_there(&named));
         HeaderMismatch {
             known,
             cells: headers.len(),
             cause,
             listed: listed.join(", "),
-            is_data: known == 0 && headers.iter().any(|cell| is_number(cell)),
+            is_data: known == 0 && has_number,
+            may_be_data: !is_surely_header && (has_number || is_uncounted_item),
         }
     }
 }

@@ -1,10 +1,10 @@
 //! A file whose header has been found, and the format of its numbers.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use super::columns::{ColumnOverride, ColumnRole, Columns};
 use super::header::Header;
-use super::number::{Decimal, infer_decimal_mark};
+use super::number::{Decimal, infer_decimal_mark, is_number};
 use super::options::Options;
 use super::searches::{
     DeliveredColumnSearch, IdentifierColumnSearch, LocationColumnSearch, UnreadLocationColumn,
@@ -14,6 +14,9 @@ use super::table::TextRowReader;
 use crate::domain::operation::Id;
 use crate::files::error::FileError;
 use crate::files::quoting::quoted;
+
+/// How many rows are searched for the columns that hold numbers.
+const MAX_ROWS_SEARCHED_FOR_NUMBERS: usize = 100;
 
 /// A file that is ready to be read.
 #[derive(Debug)]
@@ -30,6 +33,8 @@ pub(crate) struct StockFile {
     pub(super) naming_advice: String,
     /// The unread columns that list several locations. Those that make a delivery fail come first.
     unread_locations: Vec<UnreadLocationColumn>,
+    /// The positions of the columns with a number in their first rows.
+    numeric_columns: BTreeSet<usize>,
 }
 
 impl StockFile {
@@ -57,6 +62,7 @@ impl StockFile {
             rows: 0,
             naming_advice: String::new(),
             unread_locations: Vec::new(),
+            numeric_columns: BTreeSet::new(),
         };
         file.prescan_rows()?;
         if let Some(locations) = file.unread_locations.first()
@@ -76,6 +82,11 @@ impl StockFile {
 
     pub(crate) fn columns(&self) -> &Columns {
         &self.header.columns
+    }
+
+    /// Lists the unread columns, with the most important first. `None` if there are none.
+    pub(crate) fn list_unread_columns(&self) -> Option<String> {
+        self.columns().list_unread_columns(&self.numeric_columns)
     }
 
     /// The warehouse of every row, if no column has warehouses.
@@ -149,6 +160,10 @@ impl StockFile {
             let cells = row.cells();
             if !columns.accepts_cell_count(cells.len()) {
                 continue;
+            }
+            if self.rows <= MAX_ROWS_SEARCHED_FOR_NUMBERS {
+                let numeric = (0..cells.len()).filter(|at| is_number(cells[*at]));
+                self.numeric_columns.extend(numeric);
             }
             names.inspect_row(&cells);
             locations.inspect_row(&cells);

@@ -144,7 +144,7 @@ impl HeaderSearch {
         options: &Options,
     ) -> Result<Option<Header>, FileError> {
         let mut table = TextRowReader::new(source, delimiter, options.quotes)?;
-        let mut is_below_headers = false;
+        let mut most_headers_above = 0;
         for _ in 0..MAX_HEADER_SEARCH_ROWS {
             let Some(row) = table.next_row(None)? else {
                 break;
@@ -162,9 +162,15 @@ impl HeaderSearch {
                 }
                 // Prefer a line of unknown headers to the data rows below it, even if they have
                 // more cells.
-                Err(mismatch) if mismatch.is_data && is_below_headers => {}
+                Err(mismatch) if mismatch.is_data && most_headers_above > 1 => {}
+                // A row with more cells than any line above it may be the header below a title.
+                Err(mismatch)
+                    if mismatch.may_be_data
+                        && (2..=most_headers_above).contains(&mismatch.cells) => {}
                 Err(mismatch) => {
-                    is_below_headers |= !mismatch.is_data && mismatch.cells > 1;
+                    if !mismatch.is_data {
+                        most_headers_above = most_headers_above.max(mismatch.cells);
+                    }
                     let rejected = RejectedHeader {
                         line: row.line,
                         delimiter,

@@ -32,7 +32,8 @@ const LOCATION_SUFFIXES: [&str; 6] = ["", "s", "name", "code", "id", "no"];
 
 /// Words that show that a header does not name a location, as in `Store price` or `Bin location`.
 const NON_LOCATION_WORDS: &str = "price cost qty quantity units count available hand date url \
-    category view enabled bin shelf aisle rack";
+    category view enabled bin shelf aisle rack tax taxes taxable vat gst prices pricing costs \
+    amount value rate fee discount margin markup currency reorder level min max minimum maximum";
 
 /// Words for units that have not arrived.
 const MISSING_UNIT_WORDS: &str =
@@ -216,6 +217,19 @@ pub(super) fn may_name_locations(header: &str) -> bool {
         && LOCATION_SUFFIXES.iter().any(has_location)
 }
 
+/// Whether a header has the form of Lightspeed's `inventory_Main_Outlet`, which holds the stock of
+/// one location.
+pub(super) fn may_be_stock_of_one_location(header: &str) -> bool {
+    let text = spaced_words(header);
+    let location = text.strip_prefix(" inventory ").unwrap_or_default();
+    !location.trim().is_empty() && !has_any_word(&text, NON_LOCATION_WORDS)
+}
+
+/// Whether two headers start with the same word, as `Stock Leeds` and `Stock York` do.
+pub(super) fn start_alike(header: &str, other: &str) -> bool {
+    spaced_words(header).split_whitespace().next() == spaced_words(other).split_whitespace().next()
+}
+
 /// Whether a column counts missing or damaged units that the column `quantity` may include. Units
 /// that have arrived include no missing ones, and accepted units include no damaged ones either.
 pub(super) fn counts_missing_or_damaged_units(header: &str, quantity: &str) -> bool {
@@ -232,7 +246,8 @@ pub(super) fn counts_missing_or_damaged_units(header: &str, quantity: &str) -> b
 
 /// Whether a header has a word for a quantity of any kind.
 pub(super) fn mentions_units(header: &str) -> bool {
-    let words = "qty quantity units count counted stock hand available unavailable committed";
+    let words = "qty quantity units count counted stock inventory hand available unavailable \
+        committed";
     has_any_word(&spaced_words(header), words)
 }
 

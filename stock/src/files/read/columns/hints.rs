@@ -1,14 +1,15 @@
 //! Columns without a role. The import lists them and suggests them in its messages, because one of
 //! them may explain or change what the quantities mean.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use super::headers::{
     AVAILABLE_HEADERS, COUNTED_UNITS_HEADERS, EXPORT_ONLY_HEADERS, FALLBACK_STOCK_LEVEL_HEADERS,
     FOREIGN_ID_HEADERS, OPT_IN_WAREHOUSE_HEADERS, SKU_SUBSTITUTE_HEADERS, STOCK_LEVEL_HEADERS,
-    STOCK_TRACKING_HEADERS, counts_missing_or_damaged_units, delivered_units_rank, may_have_units,
-    may_name_locations, mentions_units,
+    STOCK_TRACKING_HEADERS, counts_missing_or_damaged_units, delivered_units_rank,
+    may_be_stock_of_one_location, may_have_units, may_name_locations, mentions_units, start_alike,
 };
 use super::{AVAILABLE_COLUMN_NAME, ColumnRole, Columns, ImportMode};
 use crate::files::quoting::{quoted, shell_argument_if_safe};
@@ -200,11 +201,23 @@ impl Columns {
     }
 
     /// Lists the unread columns, starting with all that may get a warning, and then those that may
-    /// have quantities. `None` if there are none.
-    pub(crate) fn list_unread_columns(&self) -> Option<String> {
+    /// have quantities. `numeric` has the positions of the columns with numbers. `None` if every
+    /// column is read.
+    pub(in crate::files::read) fn list_unread_columns(
+        &self,
+        numeric: &BTreeSet<usize>,
+    ) -> Option<String> {
         let mut listed = [&self.unread_locations[..], &self.shortfalls].concat();
         let mut others = Vec::from_iter(self.unread_positions().filter(|at| !listed.contains(at)));
-        others.sort_by_cached_key(|at| !mentions_units(&self.headers[*at]));
+        others.sort_by_cached_key(|at| {
+            let header = &self.headers[*at];
+            let is_like_quantity = start_alike(header, self.quantity_header());
+            Reverse((
+                mentions_units(header),
+                numeric.contains(at),
+                is_like_quantity,
+            ))
+        });
         let room = MAX_LISTED_UNREAD_COLUMNS
             .saturating_sub(listed.len())
             .min(others.len());
@@ -224,12 +237,15 @@ impl Columns {
 
     /// Whether a cell in one of the columns of
     /// [`find_location_columns`](Self::find_location_columns) names a place. With `--column
-    /// available=`, a column such as `Depot` may have another location's units.
+    /// available=`, a column such as `Depot` may have another location's units, and so may
+    /// `inventory_Depot` if the quantity is `inventory_Main`.
     pub(in crate::files::read) fn cell_names_location(&self, position: usize, cell: &str) -> bool {
         if self.surely_has_warehouses(position) {
             return !cell.is_empty();
         }
-        let is_units = self.is_named_available && may_be_units(cell);
+        let headers = [self.quantity_header(), &self.headers[position]];
+        let is_units = may_be_units(cell)
+            && (self.is_named_available || headers.into_iter().all(may_be_stock_of_one_location));
         cell.contains(char::is_alphanumeric) && !is_units
     }
 
@@ -246,12 +262,16 @@ impl Columns {
 
     /// The unread columns of a delivery that count units which its quantity may wrongly include.
     pub(super) fn find_missing_or_damaged_columns(&self) -> Vec<usize> {
-        let position = self.position(ColumnRole::Quantity);
-        let quantity = position.map_or("", |at| &self.headers[at]);
+        let quantity = self.quantity_header();
         let found = self
             .unread_positions()
             .filter(|at| counts_missing_or_damaged_units(&self.headers[*at], quantity));
         found.take(MAX_CHECKED_COLUMNS_PER_WARNING).collect()
+    }
+
+    fn quantity_header(&self) -> &str {
+        let position = self.position(ColumnRole::Quantity);
+        position.map_or("", |at| &self.headers[at])
     }
 
     fn unread_positions(&self) -> impl Iterator<Item = usize> {

@@ -93,6 +93,16 @@ async fn an_import_of_available_units_warns_if_the_record_has_open_orders() {
     let file = format!("{SHOPIFY}\nA,0,2,8,10,\n");
     let said = shop.import(file, &AVAILABLE).await;
     said.complains("warning: line 2", "of which orders hold 2");
+    let flags = ["--column=available=quantity"];
+    shop.apply_with("sku,quantity\nA,10\n", &flags)
+        .await
+        .is(0, "0 created, 0 reset, 1 unchanged")
+        .complains("warning: line 2", "of which orders hold 2");
+    shop.apply_with("sku,quantity\nA,\nB,1\n", &flags)
+        .await
+        .is_clean();
+    let said = shop.import("sku,stock,unavailable\nA,10,1\n", &[]).await;
+    said.complains("warning: line 2", "will be for sale");
 }
 
 #[tokio::test]

@@ -42,6 +42,31 @@ async fn a_long_list_of_unread_columns_is_shortened_but_keeps_those_with_warning
 }
 
 #[tokio::test]
+async fn the_stock_of_another_place_is_listed_first_and_gets_no_warning() {
+    for (filler, cell, chosen, other) in [
+        ("Note,", "x,", "Inventory Leeds", "Inventory York"),
+        ("Note,", "x,", "Leeds", "York"),
+        ("min_quantity,", "1,", "inventory_Leeds", "inventory_York"),
+        (
+            "Note,",
+            "x,",
+            "inventory_Main_Outlet",
+            "inventory_Warehouse",
+        ),
+    ] {
+        let (headers, cells) = (filler.repeat(10), cell.repeat(10));
+        let file = format!("SKU,{headers}{chosen},{other}\nMUG,{cells}4,1\nTEE,{cells}2,3\n");
+        let flag = format!("--column=quantity={chosen}");
+        let said = Shop::sqlite().import(file, &[&flag]).await;
+        let start = format!("unread columns: `{other}`");
+        assert!(said.is_clean().out.contains(&start), "{said:?}");
+    }
+    let numbered = "SKU,Inventory,Inventory Site\nMUG,4,1\nTEE,2,3\n";
+    let said = Shop::sqlite().import(numbered, &[]).await;
+    said.complains("warning: ", "several locations");
+}
+
+#[tokio::test]
 async fn a_delivery_to_several_places_gets_a_warning_whatever_their_header() {
     let shop = Shop::sqlite();
     let file = |header| format!("SKU,Qty,{header}\nMUG,12,North\nMUG,5,South\n");
@@ -74,6 +99,10 @@ async fn a_delivery_to_several_places_gets_a_warning_whatever_their_header() {
         "Website",
         "Allocation",
         "Store price",
+        "outlet_tax_Main",
+        "Store VAT",
+        "reorder_point_Main_Outlet",
+        "restock_level_Main_Outlet",
         "Warehouse Qty",
         "Warehouse Stock",
         "Low stock [Store]",

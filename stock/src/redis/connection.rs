@@ -68,7 +68,7 @@ impl Connection {
         let commands = client
             .get_multiplexed_async_connection_with_config(&config)
             .await;
-        let mut commands = commands.map_err(strip_command_arguments)?;
+        let mut commands = commands.map_err(explain_login_error)?;
         reject_cluster_or_sentinel(&mut commands).await?;
         Ok(Self { commands, end })
     }
@@ -142,21 +142,20 @@ async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
     }
 }
 
-/// Removes the command's arguments from an error. A server echoes the arguments of a command that
-/// it does not know, and the login's arguments include the password.
-fn strip_command_arguments(error: RedisError) -> RedisError {
-    match error
+/// Names the setting to correct after a failed login. Also removes the command's arguments from the
+/// error: a server echoes the arguments of a command that it does not know, and those of the login
+/// include the password.
+fn explain_login_error(error: RedisError) -> RedisError {
+    let echo = error
         .detail()
-        .and_then(|detail| detail.split_once(", with args"))
-    {
-        Some((rejection, _)) => (
-            error.kind(),
-            "Redis rejected the login",
-            rejection.to_owned(),
-        )
-            .into(),
-        None => error,
-    }
+        .and_then(|detail| detail.split_once(", with args"));
+    let reason = match (error.code(), echo) {
+        (Some("NOAUTH"), _) => "the server needs a password; set REDIS_PASSWORD",
+        (Some("WRONGPASS"), _) => "REDIS_PASSWORD is wrong, or the default user is disabled",
+        (_, Some((rejection, _))) => rejection,
+        _ => return error,
+    };
+    (error.kind(), "Redis rejected the login", reason.to_owned()).into()
 }
 
 /// Tracks the failures since a Redis last worked, for backoff and to avoid repeating warnings.

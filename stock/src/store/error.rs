@@ -73,7 +73,7 @@ pub enum StoreError {
         reason: String,
     },
     /// Any other error. A retry would fail again.
-    #[error("the database rejected the statement")]
+    #[error("the database rejected the {}", if is_login_error(.0) { "login" } else { "statement" })]
     Other(#[source] Arc<Driver>),
     /// The server speaks the protocol of MySQL, but is another product.
     #[error("the database server {found} is not supported; use {needed}")]
@@ -202,6 +202,15 @@ const LOCK_TIMEOUT_ERROR: u16 = 1205;
 
 /// `ER_TABLEACCESS_DENIED_ERROR` and `ER_COLUMNACCESS_DENIED_ERROR`.
 const ACCESS_DENIED_ERRORS: [u16; 2] = [1142, 1143];
+
+/// The errors that reject a login: no access to the database (1044), wrong credentials (1045,
+/// 1698), a host that may not connect (1130), an expired password (1820, 1862), or a locked account
+/// (3118, 4151).
+const LOGIN_ERRORS: [u16; 8] = [1044, 1045, 1698, 1130, 1820, 1862, 3118, 4151];
+
+fn is_login_error(error: &Driver) -> bool {
+    mysql_error_number(error).is_some_and(|number| LOGIN_ERRORS.contains(&number))
+}
 
 /// The server's error number, if the error comes from MySQL or MariaDB.
 fn mysql_error_number(error: &Driver) -> Option<u16> {

@@ -31,19 +31,24 @@ async fn connections(early: &mut MultiplexedConnection) -> u64 {
     count.trim().parse().unwrap()
 }
 
-/// A wrong password, a missing permission, a full and a read-only Redis.
+/// A wrong or missing password, a missing permission, a full and a read-only Redis.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unusable_cache_redis_is_logged_once_and_retried_with_backoff() {
     tokio::join!(
         is_named_once(
             &["CONFIG", "SET", "requirepass", "right"],
             "hush\n",
-            "WRONGPASS"
+            "REDIS_PASSWORD is wrong"
         ),
         is_named_once(
             &["ACL", "SETUSER", "default", "-subscribe"],
             "",
             "permission"
+        ),
+        is_named_once(
+            &["CONFIG", "SET", "requirepass", "right"],
+            "",
+            "set REDIS_PASSWORD"
         ),
         is_named_once(&["CONFIG", "SET", "maxmemory", "1"], "", "maxmemory"),
         is_named_once(&["REPLICAOF", "127.0.0.1", "1"], "", "read only"),

@@ -205,3 +205,11 @@ async fn an_import_warns_if_it_bypasses_the_shared_cache_of_the_instances() {
     assert!(!warns(&import, &shared).await);
     assert!(!warns(&["export"], &alone).await);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_database_password_is_reported_as_a_rejected_login() {
+    let backend = Backend::mariadb().await;
+    let settings = [("DATABASE_URL", &*backend.url), ("DATABASE_PASSWORD", "no")];
+    let said = errors_of(&["migrate"], &settings).await;
+    assert!(said.contains("the database rejected the login"), "{said}");
+}

@@ -24,6 +24,7 @@ use tokio::task::JoinHandle;
 
 pub use self::config::Mode;
 pub use self::local_node::LocalNode;
+pub(crate) use self::lock_nodes::check_node_urls;
 pub use self::lock_nodes::{Locks, lock_nodes};
 
 use self::background::BackgroundJobs;

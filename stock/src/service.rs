@@ -41,7 +41,7 @@ use crate::instance::{Instance, Mode};
 use crate::inventory::Inventory;
 use crate::metrics;
 use crate::pinned_tls;
-use crate::settings::{Advertise, ServiceSettings, Settings, Token, Tokens};
+use crate::settings::{Advertise, ServiceSettings, Settings, SettingsError, Token, Tokens};
 
 /// A bound address on which the service is not yet serving requests.
 pub struct BoundListener {
@@ -69,7 +69,7 @@ impl BoundListener {
     ///
     /// # Errors
     ///
-    /// Returns a [`SettingsError`](crate::settings::SettingsError) if other machines could connect
+    /// Returns a [`SettingsError`] if other machines could connect
     /// and no token is set. Also fails if the address or the certificates cannot be used.
     pub async fn take(settings: &Settings) -> anyhow::Result<Self> {
         Self::with_tokens(settings, &Tokens::default()).await
@@ -81,12 +81,30 @@ impl BoundListener {
     ///
     /// Fails like [`take`](Self::take), and also if the list of tokens cannot be used.
     pub async fn with_tokens(settings: &Settings, tokens: &Tokens) -> anyhow::Result<Self> {
-        Self::bind(ServiceSettings::new(settings.clone(), tokens.clone()))
+        Self::bind(
+            ServiceSettings::new(settings.clone(), tokens.clone()),
+            Mode::Service,
+        )
     }
 
     /// Like [`take`](Self::take), but takes the full service settings. Needs a Tokio runtime.
-    pub(crate) fn bind(mut settings: ServiceSettings) -> anyhow::Result<Self> {
-        settings.check_token_requirements()?;
+    pub(crate) fn bind(mut settings: ServiceSettings, mode: Mode) -> anyhow::Result<Self> {
+        // The demo ignores STOCK_BIND, so its errors must not name that variable.
+        let bind_setting = if mode == Mode::Demo {
+            "--bind"
+        } else {
+            "--bind or STOCK_BIND"
+        };
+        settings
+            .check_token_requirements()
+            .map_err(|error| match error {
+                SettingsError::Invalid {
+                    variable: "STOCK_BIND",
+                    value,
+                    reason,
+                } if mode == Mode::Demo => SettingsError::new(bind_setting, value, reason),
+                error => error,
+            })?;
         let tokens = settings.accepted_tokens()?;
         let tls = settings
             .base
@@ -95,8 +113,7 @@ impl BoundListener {
             .map(tls::load_acceptor)
             .transpose()?;
         let wanted = settings.base.bind;
-        let context =
-            || format!("cannot listen on {wanted} (--bind or STOCK_BIND sets the address)");
+        let context = || format!("cannot listen on {wanted} ({bind_setting} sets the address)");
         let socket = listener::bind(wanted).with_context(context)?;
         let address = socket
             .local_addr()

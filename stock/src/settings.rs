@@ -30,13 +30,14 @@ pub(crate) use self::service::ServiceSettings;
 pub use self::tokens::Tokens;
 pub(crate) use self::tokens::{Scope, Token};
 pub use self::values::{LogFormat, RepositoryKind, Secret, TlsFiles};
+pub(crate) use self::values::{number_parser, parse_address, seconds_parser};
 pub(crate) use self::warm_list::{WarmEntry, WarmList, accept_skus};
 pub use redlock::RestartGuard;
 use redlock::node::{mask_urls, split_urls};
 
 use self::values::{
-    number_parser, parse_address, parse_age_of_at_least_an_hour, parse_choice, parse_host,
-    parse_origin, parse_restart_guard, parse_stock_key, parse_switch, seconds_parser,
+    parse_age_of_at_least_an_hour, parse_choice, parse_host, parse_origin, parse_restart_guard,
+    parse_stock_key, parse_switch,
 };
 use crate::domain::operation::StockKey;
 use crate::redis_address::{RedisAddress, is_bare_host};

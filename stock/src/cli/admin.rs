@@ -7,14 +7,13 @@ use anyhow::Context;
 use clap::{ArgMatches, Args, Subcommand};
 use comfy_table::Table;
 use comfy_table::presets::UTF8_FULL_CONDENSED;
-use redlock::Redlock;
 use serde_json::json;
 
 use super::command_inventory::SHARED_CACHE_TIMEOUT;
 use super::output::print_line;
 use super::show_only_settings;
 use crate::cache::{self, Cached, Warmed};
-use crate::instance::lock_nodes;
+use crate::instance::{check_node_urls, lock_nodes};
 use crate::redis_address::RedisAddress;
 use crate::repository::RowLock;
 use crate::settings::{Settings, SettingsError, Shown, WarmEntry, WarmList, accept_skus, shown};
@@ -66,7 +65,7 @@ pub(crate) enum Locks {
     /// From then on, instances refuse to start with any other list. Running instances keep their
     /// old list, so restart them one at a time. It is safe to use both lists in the meantime,
     /// because the database checks every change.
-    #[command(mut_args = show_only_settings(&["database-url", "database-password", "redlock-nodes"]))]
+    #[command(mut_args = show_only_settings(&["database-url", "database-password", "redlock"]))]
     Adopt(Settings),
 }
 
@@ -220,12 +219,8 @@ impl Locks {
             .into());
         }
         if !nodes.is_empty() {
-            // Validate the URLs by building a lock manager, because no instance could start if an
-            // invalid list were stored.
-            Redlock::builder()
-                .nodes(&nodes)
-                .build()
-                .map_err(|error| SettingsError::of_nodes(&nodes, error))?;
+            // No instance could start if an invalid list were stored.
+            check_node_urls(&nodes, settings.redlock_restart_guard)?;
         }
         let (url, store) = open_existing_store(settings).await?;
         store

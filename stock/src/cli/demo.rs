@@ -24,6 +24,7 @@ use std::io::IsTerminal as _;
 use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
@@ -40,7 +41,10 @@ use super::signals::Signals;
 use crate::instance::{Instance, Mode};
 use crate::metrics;
 use crate::service::{BoundListener, Service};
-use crate::settings::{RepositoryKind, Secret, Settings, Tokens};
+use crate::settings::{
+    RepositoryKind, Secret, ServiceSettings, Settings, Tokens, number_parser, parse_address,
+    seconds_parser,
+};
 
 /// Simulates a flash sale and checks that nothing was oversold.
 ///
@@ -58,13 +62,13 @@ use crate::settings::{RepositoryKind, Secret, Settings, Tokens};
 pub(crate) struct Demo {
     /// Duration of the protected sale, 1 to 3600 seconds [default: until Ctrl-C; 10 without a
     /// terminal]
-    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=3600))]
-    seconds: Option<u64>,
+    #[arg(long, value_parser = seconds_parser(1..=3_600))]
+    seconds: Option<Duration>,
     /// Number of concurrent buyers, 1 to 1000
-    #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u64).range(1..=1000))]
+    #[arg(long, default_value_t = 256, value_parser = number_parser(1..=1_000_u64))]
     buyers: u64,
     /// Units of each item, 1 to 1000000000. When one item sells out, the next goes on sale
-    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
+    #[arg(long, default_value_t = 10_000, value_parser = number_parser(1..=1_000_000_000_u64))]
     stock: u64,
     /// Locking strategy: redlock, row-lock, or resident (needs REDIS_HOST) [default:
     /// STOCK_REPOSITORY, or redlock]
@@ -73,7 +77,7 @@ pub(crate) struct Demo {
     /// Address and port of the control room. If given, tokens apply as in `stock serve`, so
     /// non-loopback addresses require one [default: 127.0.0.1:8080, or a free port if that is
     /// taken]
-    #[arg(long, value_name = "ADDRESS:PORT")]
+    #[arg(long, value_name = "ADDRESS:PORT", value_parser = parse_address)]
     bind: Option<SocketAddr>,
     /// Open the control room in a browser
     #[arg(long)]
@@ -179,7 +183,10 @@ fn token_cancelled_on_signal() -> anyhow::Result<CancellationToken> {
 async fn listen(mut settings: Settings, bind: Option<SocketAddr>) -> anyhow::Result<BoundListener> {
     if let Some(bind) = bind {
         let settings = Settings { bind, ..settings };
-        return BoundListener::with_tokens(&settings, &Tokens::from_env()).await;
+        return BoundListener::bind(
+            ServiceSettings::new(settings, Tokens::from_env()),
+            Mode::Demo,
+        );
     }
     settings.api_token = None;
     settings.bind = ([127, 0, 0, 1], 8080).into();

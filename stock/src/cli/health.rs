@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 
 use super::output::{eprint_line, print_line};
 use crate::pinned_tls;
-use crate::settings::{ServiceSettings, Settings, TlsFiles};
+use crate::settings::{ServiceSettings, Settings, TlsFiles, seconds_parser};
 
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 
@@ -28,8 +28,8 @@ pub(crate) struct Health {
     #[arg(long)]
     live: bool,
     /// Response timeout, 1 to 60 seconds.
-    #[arg(long, default_value_t = 3, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=60))]
-    timeout: u64,
+    #[arg(long, default_value = "3", value_name = "SECONDS", value_parser = seconds_parser(1..=60))]
+    timeout: Duration,
     #[command(flatten)]
     pub(crate) settings: ServiceSettings,
 }
@@ -41,11 +41,15 @@ impl Health {
         let tls = settings.tls()?;
         let path = if self.live { "/healthz" } else { "/readyz" };
         let request = probe(address, tls.as_ref(), path);
-        let (is_success, response) =
-            tokio::time::timeout(Duration::from_secs(self.timeout), request)
-                .await
-                .with_context(|| format!("{address} did not respond within {} s", self.timeout))?
-                .with_context(|| format!("{address} cannot be reached"))?;
+        let (is_success, response) = tokio::time::timeout(self.timeout, request)
+            .await
+            .with_context(|| {
+                format!(
+                    "{address} did not respond within {} s",
+                    self.timeout.as_secs()
+                )
+            })?
+            .with_context(|| format!("{address} cannot be reached"))?;
         if is_success {
             print_line(response)?;
             return Ok(ExitCode::SUCCESS);

@@ -41,7 +41,7 @@ pub(crate) struct Import {
     #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
     encoding: Option<&'static Encoding>,
     /// Start at this line, to resume an interrupted import.
-    #[arg(long, value_name = "LINE", default_value_t = 1, conflicts_with = "add")]
+    #[arg(long, value_name = "LINE", default_value_t = 1, value_parser = parse_line_number, conflicts_with = "add")]
     from_line: u64,
     #[command(flatten)]
     pub(crate) settings: Settings,
@@ -193,4 +193,8 @@ fn parse_encoding(name: &str) -> Result<&'static Encoding, &'static str> {
     Encoding::for_label_no_replacement(name.as_bytes()).ok_or(
         "expected an encoding such as windows-1252, iso-8859-15, macintosh, gbk or shift_jis",
     )
+}
+
+fn parse_line_number(text: &str) -> Result<u64, &'static str> {
+    text.parse().map_err(|_| "expected a line number")
 }

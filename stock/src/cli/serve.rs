@@ -36,7 +36,7 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
     let mut signals = Signals::listen()?;
     // Install the metrics recorder first, because metrics that are reported earlier are lost.
     metrics::install();
-    let mut listener = BoundListener::bind(settings.clone())?;
+    let mut listener = BoundListener::bind(settings.clone(), Mode::Service)?;
     let opened = tokio::select! {
         instance = open_instance(settings) => instance.map(Some),
         never = listener.serve_probes() => match never {},

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use redlock::node::mask_urls;
 use redlock::{Builder, ConfigError, Redlock, RestartGuard, SimNode};
 use url::Url;
 
@@ -131,23 +130,52 @@ fn build_manager(
     for node in local {
         builder = builder.node(node);
     }
+    build_with_restart_guard(builder, &urls, config.restart_guard)
+}
+
+/// Checks that an instance could start with these lock nodes.
+pub(crate) fn check_node_urls(
+    urls: &[String],
+    restart_guard: RestartGuard,
+) -> Result<(), SettingsError> {
+    build_with_restart_guard(Redlock::builder().nodes(urls), urls, restart_guard).map(drop)
+}
+
+fn build_with_restart_guard(
+    builder: Builder,
+    urls: &[String],
+    restart_guard: RestartGuard,
+) -> Result<Redlock, SettingsError> {
     // Turn the restart guard off for clusters. Their restarts cannot be detected, so it would never
     // start. The database keeps the stock correct without it.
     let are_clusters = !urls.is_empty() && urls.iter().all(|url| scheme_ends_with(url, "+cluster"));
-    let restart_guard = match config.restart_guard {
+    let restart_guard = match restart_guard {
         RestartGuard::MaxTtl if are_clusters => RestartGuard::Off,
         restart_guard => restart_guard,
     };
     let built = builder.restart_guard(restart_guard).build();
-    built.map_err(|error| match error {
-        ConfigError::HiddenRestarts { node } => {
-            let reason = format!(
-                "restarts of lock node `{node}` cannot be detected; set REDLOCK_RESTART_GUARD=off"
-            );
-            SettingsError::new("REDLOCK_NODES", mask_urls(&urls.join(",")), reason)
+    built.map_err(|error| node_setting_error(urls, error))
+}
+
+/// Restates an error in terms of the settings, and names only the node that is at fault. `redlock`
+/// has already removed its password.
+fn node_setting_error(urls: &[String], error: ConfigError) -> SettingsError {
+    let (node, reason) = match error {
+        ConfigError::InvalidUrl { url, reason } => {
+            (url, format!("it is not a valid URL: {reason}"))
         }
-        error => SettingsError::of_nodes(&urls, error),
-    })
+        ConfigError::DuplicateNode { second, .. } => {
+            let reason = "this server is listed twice, so it would vote twice; list each server \
+                once, whatever its users and database numbers";
+            (second, reason.to_owned())
+        }
+        ConfigError::HiddenRestarts { node } => {
+            let reason = "its restarts cannot be detected; set REDLOCK_RESTART_GUARD=off";
+            (node, reason.to_owned())
+        }
+        error => return SettingsError::of_nodes(urls, error),
+    };
+    SettingsError::new("REDLOCK_NODES", node, reason)
 }
 
 /// Warns if a fixed restart guard could end while a lease that the restarted node has forgotten is

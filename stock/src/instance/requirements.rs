@@ -84,8 +84,8 @@ async fn warn_if_only_others_use_lock_nodes(
     if agreed.is_some_and(|agreed| agreed != lock_nodes(&[])) {
         tracing::warn!(
             %database,
-            "other instances use lock nodes, but this instance has none (REDLOCK_NODES); the stock \
-             stays correct, but busy records sell more slowly"
+            "the database has been used with lock nodes, but this instance has none \
+             (REDLOCK_NODES); the stock stays correct, but busy records sell more slowly"
         );
     }
     Ok(())
@@ -108,9 +108,9 @@ async fn check_lock_nodes_match(
         return Ok(());
     }
     let reason = format!(
-        "the instances on {database} have agreed on other lock nodes, or on none; use the same \
-         list as they do. To change the list, run `stock locks adopt` with the new REDLOCK_NODES, \
-         then restart the instances one at a time"
+        "{database} was last used with other lock nodes, or with none; use the same list. To \
+         change the list, run `stock locks adopt` with the new REDLOCK_NODES, then restart any \
+         running instances one at a time"
     );
     Err(match nodes {
         [] => SettingsError::NotSet {

@@ -90,7 +90,7 @@ impl ServiceSettings {
             if length < SHORTEST_TOKEN {
                 let reason = format!(
                     "has a token of {length} characters, but needs at least {SHORTEST_TOKEN}, \
-                     because other machines can connect to STOCK_BIND"
+                     because other machines can connect"
                 );
                 return Err(entry_error(number, &reason));
             }

@@ -91,7 +91,7 @@ pub(super) fn parse_choice<T: ValueEnum>(text: &str) -> Result<T, String> {
 }
 
 /// Parses whole numbers within these bounds.
-pub(super) fn number_parser<T>(
+pub(crate) fn number_parser<T>(
     allowed: RangeInclusive<T>,
 ) -> impl Fn(&str) -> Result<T, String> + Clone
 where
@@ -104,7 +104,7 @@ where
 }
 
 /// Parses whole seconds within these bounds.
-pub(super) fn seconds_parser(
+pub(crate) fn seconds_parser(
     allowed: RangeInclusive<u64>,
 ) -> impl Fn(&str) -> Result<Duration, String> + Clone {
     let number = number_parser(allowed);
@@ -133,7 +133,7 @@ pub(super) fn parse_switch(text: &str) -> Result<bool, String> {
 }
 
 /// Parses a socket address.
-pub(super) fn parse_address(text: &str) -> Result<SocketAddr, String> {
+pub(crate) fn parse_address(text: &str) -> Result<SocketAddr, String> {
     let local = text
         .strip_prefix("localhost:")
         .map(|port| format!("127.0.0.1:{port}"));

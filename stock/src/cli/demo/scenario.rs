@@ -136,7 +136,12 @@ impl Scenario<'_> {
             end: self.stop.child_token(),
         };
         let unattended = (!std::io::stdin().is_terminal()).then_some(UNATTENDED_SALE_SECONDS);
-        let seconds = self.demo.seconds.or(unattended);
+        let seconds = self
+            .demo
+            .seconds
+            .as_ref()
+            .map(Duration::as_secs)
+            .or(unattended);
         for sentence in self.protected_sale_explanation().split_inclusive(". ") {
             self.screen.print_event(sentence.trim_end());
         }

@@ -123,7 +123,7 @@ async fn without_lock_nodes_an_instance_batches_requests_and_stores_no_node_list
         later
             .service
             .log()
-            .contains("other instances use lock nodes")
+            .contains("has been used with lock nodes")
     })
     .await;
 }

@@ -167,8 +167,15 @@ async fn errors_of_commands_say_what_to_do() {
         (
             &["locks", "adopt", "--redlock-nodes", "localhost:6379"],
             2,
-            "is not a valid URL",
+            "` cannot be used: it is not a valid URL",
         ),
+        (
+            &["locks", "adopt", "--redlock-nodes=redis://a,redis://a"],
+            2,
+            "cannot be used: this server is listed twice",
+        ),
+        (&["health", "--timeout=3s"], 2, "1 to 60 seconds"),
+        (&["import", "-", "--from-line=x"], 2, "a line number"),
         (
             &["cache", "clear", "--redis-host", "localhost:6379"],
             2,
@@ -295,6 +302,15 @@ async fn commands_exit_with_0_on_success_1_on_failure_and_2_on_bad_usage() {
             ],
             &[],
             1,
+        ),
+        (
+            &[
+                "locks",
+                "adopt",
+                "--redlock-nodes=redis+cluster://127.0.0.1:1",
+            ],
+            &[],
+            0,
         ),
         (&["locks", "adopt"], &[], 0),
         (&["locks", "adopt"], &away, 1),

@@ -173,6 +173,8 @@ async fn the_demo_listens_on_the_bind_address_and_requires_the_configured_token(
         room().bearer_auth(token).send().await.unwrap().status(),
         200
     );
+    let second = demo(&["--bind", &address], &[]).await;
+    assert_says(&second, &["(--bind sets the address)"]);
     playing.end().await;
 }
 
@@ -191,18 +193,19 @@ async fn the_demo_rejects_invalid_settings_and_shows_the_allowed_values() {
         (
             &["--buyers", "0"][..],
             &[][..],
-            &["--buyers", "'0'", "1..=1000"][..],
+            &["--buyers", "'0'", "1 to 1000"][..],
         ),
         (
             &["--buyers", "1001"],
             &[],
-            &["--buyers", "'1001'", "1..=1000"],
+            &["--buyers", "'1001'", "1 to 1000"],
         ),
-        (&["--seconds", "0"], &[], &["--seconds", "1..=3600"]),
+        (&["--seconds", "10s"], &[], &["'10s'", "1 to 3600 seconds"]),
+        (&["--seconds", "0"], &[], &["--seconds", "1 to 3600"]),
         (
             &["--stock", "1000000001"],
             &[],
-            &["--stock", "1..=1000000000"],
+            &["--stock", "1 to 1000000000"],
         ),
         (&["--stock", "-5"], &[], &["'-5'"]),
         (
@@ -210,7 +213,11 @@ async fn the_demo_rejects_invalid_settings_and_shows_the_allowed_values() {
             &[],
             &["--bind", "'8080'", "ADDRESS:PORT"],
         ),
-        (&["--bind", "0.0.0.0:0"], &[], &["STOCK_API_TOKEN"]),
+        (
+            &["--bind", "0.0.0.0:0"],
+            &[],
+            &["--bind: ", "STOCK_API_TOKEN"],
+        ),
         (
             &["--repository", "hope"],
             &[],
@@ -239,7 +246,7 @@ async fn the_demo_rejects_invalid_settings_and_shows_the_allowed_values() {
         (
             &[],
             &[("REDLOCK_NODES", "http://:hush@h:1")],
-            &["REDLOCK_NODES", "http://***@h:1", "redis://host:port"],
+            &["REDLOCK_NODES", "http://***@h:1", "redis://"],
         ),
     ] {
         let output = demo(args, variables).await;

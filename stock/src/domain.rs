@@ -13,6 +13,7 @@ pub mod log;
 pub mod note;
 pub mod operation;
 pub mod order;
+pub(crate) mod plural;
 pub mod record;
 mod refusal;
 pub mod request;

@@ -2,6 +2,7 @@
 
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::Operation;
+use crate::domain::plural::count_of;
 
 /// The units in one order's hold, or the total over all holds of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
@@ -54,18 +55,20 @@ impl Held {
     /// state.
     pub(super) fn describe_shortage(self, operation: Operation) -> String {
         let Self { locked, reserved } = self;
+        let locked_units = count_of(locked, "locked unit");
+        let reserved_units = count_of(reserved, "reserved unit");
         match operation {
             Operation::Release if locked > 0 => {
-                format!("{reserved} reserved units ({locked} locked): unlock the locked ones")
+                format!("{reserved_units} ({locked} locked): unlock the locked ones")
             }
             Operation::Deduct if locked > 0 => {
-                format!("{reserved} reserved units ({locked} locked): reserve them first")
+                format!("{reserved_units} ({locked} locked): reserve them first")
             }
-            Operation::Release | Operation::Deduct => format!("{reserved} reserved units"),
+            Operation::Release | Operation::Deduct => reserved_units,
             Operation::Unlock if reserved > 0 => {
-                format!("{locked} locked units ({reserved} reserved): release the reserved ones")
+                format!("{locked_units} ({reserved} reserved): release the reserved ones")
             }
-            _ => format!("{locked} locked units ({reserved} reserved)"),
+            _ => format!("{locked_units} ({reserved} reserved)"),
         }
     }
 }

@@ -5,6 +5,7 @@
 
 use crate::domain::code::Code;
 use crate::domain::operation::{InvalidQuantity, MAX_INTEGER, Operation, Quantity};
+use crate::domain::plural::count_of;
 use crate::failpoint::planted;
 
 /// The units of a record, by state.
@@ -175,12 +176,13 @@ pub enum LevelsError {
          lock and reserve them first"
     )]
     InsufficientReserved { reserved: u64, quantity: u64 },
-    #[error("adding {quantity} units to {stock} would exceed the maximum of {MAX_INTEGER}")]
+    #[error("adding {quantity} to a stock of {stock} would exceed the maximum of {MAX_INTEGER}")]
     Overflow { stock: u64, quantity: u64 },
     #[error(
-        "cannot reset the stock to {quantity} units, because {locked} are locked and {reserved} \
+        "cannot reset the stock to {}, with {locked} locked and {reserved} \
          reserved: count those too. If units are missing, `remove` the available ones, then \
-         `unlock` or `release` orders and count again"
+         `unlock` or `release` orders and count again",
+        count_of(*quantity, "unit")
     )]
     BelowCommitted {
         locked: u64,

@@ -4,6 +4,7 @@ use crate::domain::code::Code;
 use crate::domain::held::Held;
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Id, Operation};
+use crate::domain::plural::count_of;
 use crate::domain::request::OrderId;
 
 /// Why a change is rejected. Nothing has changed, and the same change may be possible later.
@@ -25,7 +26,10 @@ pub enum Refusal {
     },
     #[error("order {order_id} has no units of this item: lock some with this `order_id` first")]
     HoldNotFound { order_id: OrderId },
-    #[error("{quantity} units requested, but order {order_id} has {}", held.describe_shortage(*operation))]
+    #[error(
+        "{} requested, but order {order_id} has {}",
+        count_of(*quantity, "unit"), held.describe_shortage(*operation)
+    )]
     HoldExceeded {
         order_id: OrderId,
         held: Held,
@@ -39,7 +43,7 @@ pub enum Refusal {
     HoldExpired { order_id: OrderId },
     #[error("the record has version {version}, not {expected}: read it again")]
     VersionConflict { version: u64, expected: u64 },
-    #[error("the record has {stock} units on hand, not {expected}: count them again")]
+    #[error("the record has {} on hand, not {expected}: count again", count_of(*stock, "unit"))]
     StockConflict { stock: u64, expected: u64 },
     /// The hold was paid, extended or ended before it could expire.
     #[error("the hold of order {order_id} has changed")]
@@ -54,13 +58,15 @@ pub enum Refusal {
     },
     /// `most` is the largest number of units that one of the warehouses can give.
     #[error(
-        "{quantity} units requested, but no warehouse in `warehouse_ids` can supply more than {most}"
+        "{} requested, but no warehouse in `warehouse_ids` can supply more than {most}",
+        count_of(*quantity, "unit")
     )]
     NoWarehouse { quantity: u64, most: u64 },
     /// [`Inventory`](crate::Inventory) reports it as
     /// [`ErrorKind::LimitExceeded`](crate::ErrorKind::LimitExceeded).
     #[error(
-        "the customer would have {units} units of product {product_id}, and the limit is {limit}"
+        "the customer would have {} of product {product_id}, and the limit is {limit}",
+        count_of(*units, "unit")
     )]
     #[non_exhaustive]
     LimitExceeded {
@@ -69,7 +75,8 @@ pub enum Refusal {
         units: u64,
     },
     #[error(
-        "cannot return {quantity} units, because order {order_id} has {returnable} left to return"
+        "cannot return {}, because order {order_id} has {returnable} left to return",
+        count_of(*quantity, "unit")
     )]
     #[non_exhaustive]
     ReturnExceeded {

@@ -8,6 +8,7 @@ use crate::domain::code::Code;
 use crate::domain::hold::Refusal;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::{Id, InvalidId, InvalidQuantity, StockKey};
+use crate::domain::plural::count_of;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{InvalidRequest, OrderId};
 use crate::domain::sku::{InvalidSku, Sku};
@@ -55,14 +56,15 @@ pub enum ErrorKind {
     AlreadyBound { sku: Sku, variant_id: Id },
     /// The record exists with another product, or was created with another stock.
     #[error(
-        "{} already exists with product {} and {} units; use an operation to change its stock",
-        record.key, record.product_id, record.levels.stock()
+        "{} already exists with product {} and {}; use an operation to change its stock",
+        record.key, record.product_id, count_of(record.levels.stock(), "unit")
     )]
     AlreadyExists { record: StockRecord },
     /// The [limit](super::Line::limit) of a customer. Its code is `insufficient_stock`, and
     /// `limit_exceeded` over HTTP.
     #[error(
-        "the customer would have {units} units of product {product_id}, and the limit is {limit}"
+        "the customer would have {} of product {product_id}, and the limit is {limit}",
+        count_of(*units, "unit")
     )]
     #[non_exhaustive]
     LimitExceeded {

@@ -22,6 +22,7 @@ use super::sale::Sale;
 use super::screen::Screen;
 use super::tally::Figures;
 use super::unprotected;
+use crate::domain::plural::count_of;
 use crate::service::Service;
 use crate::settings::RepositoryKind;
 
@@ -76,10 +77,10 @@ impl Scenario<'_> {
     /// to open the page.
     async fn announce(&self, first: &Item) {
         let text = format!(
-            "Two flash sales are about to start, with {} buyers at a time. The first is \
+            "Two flash sales are about to start, with {} at a time. The first is \
              unprotected, to show how a shop oversells. The second is protected, and must not \
              oversell even when instances are killed.",
-            self.demo.buyers
+            count_of(self.demo.buyers, "buyer")
         );
         let sales = [current_figures(UNPROTECTED_TITLE, first)];
         let state = json!({ "text": text, "is_over": false, "sales": sales });
@@ -172,8 +173,9 @@ impl Scenario<'_> {
         let nodes = instance.locks().redlock.votes().nodes();
         let strategy = match instance.kind() {
             RepositoryKind::Redlock => format!(
-                "A lock on {nodes} nodes elects one writer, which commits the orders of all \
-                 {INSTANCE_COUNT} instances together."
+                "A lock on {} elects one writer, which commits the orders of all \
+                 {INSTANCE_COUNT} instances together.",
+                count_of(nodes as u64, "node")
             ),
             RepositoryKind::RowLock => {
                 format!("{INSTANCE_COUNT} instances take turns under row locks.")

@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::batches::ResolvedRow;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
+use crate::domain::plural::count_of;
 use crate::domain::record::StockRecord;
 use crate::files::error::RowProblem;
 use crate::files::read::columns::{ColumnRole, Columns};
@@ -206,9 +207,10 @@ pub(super) fn below_open_orders_problem(
     reserved: u64,
 ) -> RowProblem {
     let cause = format!(
-        "{} has {locked} locked and {reserved} reserved units, which the quantity must include. \
+        "{} has {locked} locked and {}, which the quantity must include. \
          Its available units stay on sale; --below-committed zero removes them",
-        row.name
+        row.name,
+        count_of(reserved, "reserved unit")
     );
     row.problem_in_column(columns, ColumnRole::Quantity, cause)
 }

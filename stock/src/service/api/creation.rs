@@ -53,7 +53,7 @@ pub(super) async fn put_record(
     Body(new, permit): Body<NewRecord>,
 ) -> Result<(StatusCode, Json<Record>), Problem> {
     let product_id = new.product_id.id("product_id")?;
-    let stock = new.stock.quantity()?;
+    let stock = new.stock.to_stock()?;
     let inventory = app.inventory.clone();
     let put = async move {
         inventory
@@ -118,7 +118,7 @@ impl RecordLine {
             variant_id: optional_id(self.variant_id.as_ref(), "variant_id")?,
             warehouse_id: optional_id(self.warehouse_id.as_ref(), "warehouse_id")?.unwrap_or(0),
             product_id: optional_id(self.product_id.as_ref(), "product_id")?,
-            stock: self.stock.quantity()?.get(),
+            stock: self.stock.to_stock()?.get(),
         })
     }
 }

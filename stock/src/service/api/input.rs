@@ -131,9 +131,9 @@ pub(super) fn ids<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<V
 
 /// Parses the size of a page.
 pub(super) fn limit<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PageSize, D::Error> {
-    let limit = id::<_, Id>(deserializer)?.get();
-    let limit = u32::try_from(limit)
+    let limit = parse_id(&String::deserialize(deserializer)?)
         .ok()
+        .and_then(|limit| u32::try_from(limit.get()).ok())
         .filter(|limit| (1..=MAX_PAGE).contains(limit));
     limit
         .map(PageSize::clamped)

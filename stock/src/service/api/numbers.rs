@@ -10,7 +10,7 @@ use utoipa::openapi::{ObjectBuilder, OneOfBuilder, RefOr, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
 
 use crate::domain::operation::{Id, MAX_INTEGER, Quantity};
-use crate::domain::request::OrderId;
+use crate::domain::request::{MAX_EXPIRES_IN, OrderId};
 use crate::service::problem::{Code, Problem};
 
 /// How many characters of an invalid number to quote in the error.
@@ -28,29 +28,45 @@ pub(super) enum Number {
 }
 
 impl Number {
-    /// Validates the number as a quantity.
+    /// Validates the number as units that move. The request itself rejects 0.
     pub(super) fn quantity(&self) -> Result<Quantity, Problem> {
+        self.to_units(1)
+    }
+
+    /// Validates the number as the stock of a record, which may be 0.
+    pub(super) fn to_stock(&self) -> Result<Quantity, Problem> {
+        self.to_units(0)
+    }
+
+    /// Validates the number as the seconds of `expires_in`. The request itself checks their range.
+    pub(super) fn to_expiry_seconds(&self) -> Result<u64, Problem> {
+        let seconds = self.whole().filter(|seconds| *seconds <= MAX_INTEGER);
+        seconds.ok_or_else(|| Problem::invalid(self.range_error("expires_in", 1, MAX_EXPIRES_IN)))
+    }
+
+    /// `least` is the lower limit to state in the error.
+    fn to_units(&self, least: u64) -> Result<Quantity, Problem> {
         let quantity = self.whole().and_then(|units| Quantity::new(units).ok());
-        let rejected = || self.range_error("the quantity", MAX_INTEGER);
+        let rejected = || self.range_error("the quantity", least, MAX_INTEGER);
         quantity.ok_or_else(|| Problem::new(Code::INVALID_QUANTITY, rejected()))
     }
 
     /// Validates the number as a `keep`: the units that must stay available.
     pub(super) fn to_units_to_keep(&self) -> Result<Quantity, Problem> {
         let units = self.whole().and_then(|units| Quantity::new(units).ok());
-        units.ok_or_else(|| Problem::invalid(self.range_error("keep", MAX_INTEGER)))
+        units.ok_or_else(|| Problem::invalid(self.range_error("keep", 0, MAX_INTEGER)))
     }
 
     /// Validates the number as an id. `name` is the field to blame in the error.
     pub(super) fn id(&self, name: &str) -> Result<Id, Problem> {
         let id = self.whole().and_then(|number| Id::new(number).ok());
-        id.ok_or_else(|| Problem::invalid(self.range_error(name, Id::MAX.get())))
+        id.ok_or_else(|| Problem::invalid(self.range_error(name, 0, Id::MAX.get())))
     }
 
     /// Validates the number as a whole number up to 2^53 − 1.
     pub(super) fn to_safe_integer(&self, name: &str) -> Result<u64, Problem> {
         let number = self.whole().filter(|number| *number <= MAX_INTEGER);
-        number.ok_or_else(|| Problem::invalid(self.range_error(name, MAX_INTEGER)))
+        number.ok_or_else(|| Problem::invalid(self.range_error(name, 0, MAX_INTEGER)))
     }
 
     fn whole(&self) -> Option<u64> {
@@ -60,12 +76,12 @@ impl Number {
         }
     }
 
-    fn range_error(&self, name: &str, most: u64) -> String {
+    fn range_error(&self, name: &str, least: u64, most: u64) -> String {
         let written = match self {
             Self::Whole(number) => &number.to_string(),
             Self::Other(written) => written,
         };
-        format!("{name} is not a whole number from 0 to {most}: {written}")
+        format!("{name} is not a whole number from {least} to {most}: {written}")
     }
 }
 

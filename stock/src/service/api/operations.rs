@@ -90,8 +90,12 @@ impl Operation {
         })
     }
 
-    fn to_change(self, key: StockKey, quantity: Quantity) -> Change {
-        (self.change)(key, quantity)
+    fn to_change(self, key: StockKey, units: &Number) -> Result<Change, Problem> {
+        let quantity = match self.name {
+            "reset" => units.to_stock()?,
+            _ => units.quantity()?,
+        };
+        Ok((self.change)(key, quantity))
     }
 }
 
@@ -142,10 +146,10 @@ macro_rules! operation_body {
 
         impl $name {
             fn change(&self, key: StockKey, operation: &str) -> Result<Change, Problem> {
-                let mut change = Operation::parse(operation)?.to_change(key, self.quantity.quantity()?);
+                let mut change = Operation::parse(operation)?.to_change(key, &self.quantity)?;
                 let number = |number: &Option<Number>, name: &str| number.as_ref().map(|number| number.to_safe_integer(name)).transpose();
                 change.order_id = self.order_id.as_ref().map(OrderIdInput::check).transpose()?;
-                change.expires_in = number(&self.expires_in, "expires_in")?.map(ExpiresIn::seconds).transpose()?;
+                change.expires_in = self.expires_in.as_ref().map(Number::to_expiry_seconds).transpose()?.map(ExpiresIn::seconds).transpose()?;
                 change.version = number(&self.version, "version")?;
                 change.expected_stock = number(&self.expected_stock, "expected_stock")?;
                 change.keep = self.keep.as_ref().map(Number::to_units_to_keep).transpose()?;

@@ -242,3 +242,43 @@ async fn the_error_for_a_missing_field_starts_with_that_field() {
     let detail = refused.body["detail"].as_str().unwrap();
     assert!(detail.starts_with("missing field `expires_in`"), "{detail}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_number_outside_the_range_of_its_field_is_told_the_same_range() {
+    let running = shop().await;
+    let (client, units, seconds) = (&running.client, " 1 to 9007199254740991", " 1 to 315360000");
+    for number in [-1, 0, i64::MAX] {
+        let lines = json!([{"variant_id": 1, "quantity": number}]);
+        let hold = json!({"quantity": 1, "order_id": 1, "expires_in": number});
+        for (path, body, range) in [
+            (LOCK, json!({"quantity": number}), units),
+            ("/v1/stocks/1/0/remove", json!({"quantity": number}), units),
+            ("/v1/orders/1/lock", json!({"lines": lines}), units),
+            (LOCK, hold, seconds),
+            (
+                "/v1/orders/1/extend",
+                json!({"expires_in": number}),
+                seconds,
+            ),
+        ] {
+            assert_says(&client.post(path, body).await, &[range]);
+        }
+        let page = client.get(&format!("/v1/stocks?limit={number}")).await;
+        assert_says(&page, &[" 1 to 1000"]);
+    }
+    let count = client.change(1, "reset", json!({"quantity": -1})).await;
+    assert_says(&count, &[" 0 to "]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refusal_names_one_unit_in_the_singular() {
+    let running = shop().await;
+    let ask = async |verb: &str, units: u64| {
+        let body = json!({"lines": [{"variant_id": 1, "quantity": units}]});
+        let path = format!("/v1/orders/1/{verb}");
+        running.client.post(&path, body).await
+    };
+    ask("lock", 1).await.ok();
+    assert_says(&ask("return", 1).await, &["cannot return 1 unit,"]);
+    assert_says(&ask("unlock", 2).await, &["2 units ", "1 locked unit "]);
+}

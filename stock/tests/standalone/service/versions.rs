@@ -157,7 +157,7 @@ async fn conflict_responses_tell_the_client_what_to_do() {
         (
             "reset",
             json!({"quantity": 4}),
-            "2 are locked and 3 reserved: count those too",
+            "2 locked and 3 reserved: count those too",
         ),
         (
             "add",

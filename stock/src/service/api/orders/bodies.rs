@@ -350,7 +350,5 @@ impl OrderLineInput {
 }
 
 fn parse_expires_in(number: &Number) -> Result<Duration, Problem> {
-    number
-        .to_safe_integer("expires_in")
-        .map(Duration::from_secs)
+    number.to_expiry_seconds().map(Duration::from_secs)
 }

@@ -41,7 +41,7 @@ async fn assert_sale_agrees_with_its_record(browser: &Browser) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_demo_page_shows_the_sale_first_and_its_buttons_kill_instances() {
-    for size in [DESKTOP, super::PHONE] {
+    for size in [(1_280, DESKTOP.1), super::PHONE] {
         let (_demo, browser) = open(&["--stock", "2000"], size).await;
         let shows = async |selector: &str| {
             let found = format!("document.querySelector('{selector}')");
@@ -60,6 +60,13 @@ async fn the_demo_page_shows_the_sale_first_and_its_buttons_kill_instances() {
         assert_eq!(browser.run(overflow).await, json!(0));
         assert_sale_agrees_with_its_record(&browser).await;
         browser.picture(&format!("sale-{}", size.0)).await;
+
+        let freeze =
+            "document.querySelector('#nodes .up button[aria-label^=freeze]').click(); return null";
+        browser.run(freeze).await;
+        shows("#nodes .hung").await;
+        let is_cut_off = "return [...document.querySelectorAll('.node .more')].some((it) => it.scrollHeight > it.clientHeight)";
+        assert_eq!(browser.run(is_cut_off).await, json!(false));
 
         // The demo itself never has more than one instance down.
         let click = "document.querySelectorAll('#instances button[aria-label^=kill]').forEach((it) => it.click()); return null";

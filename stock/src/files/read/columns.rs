@@ -10,7 +10,7 @@ use self::headers::{
     AVAILABLE_HEADERS, COUNTED_UNITS_HEADERS, EXPECTED_STOCK_HEADERS, EXPORT_HEADERS,
     EXPORT_ONLY_HEADERS, FALLBACK_SKU_HEADERS, FALLBACK_STOCK_LEVEL_HEADERS,
     OPEN_ORDER_UNITS_HEADERS, SKU_HEADERS, STOCK_LEVEL_HEADERS, UNAVAILABLE_HEADERS,
-    WAREHOUSE_HEADERS, is_added_mid_file_by_woocommerce, simplify_header,
+    VALUE_LIKE_HEADERS, WAREHOUSE_HEADERS, is_added_mid_file_by_woocommerce, simplify_header,
 };
 use self::roles::AVAILABLE_COLUMN_NAME;
 pub(crate) use self::roles::{ColumnOverride, ColumnRole};
@@ -43,8 +43,7 @@ pub(super) struct HeaderMismatch {
     pub(super) listed: String,
     /// Whether the row looks like data, because it contains a number and no known header.
     pub(super) is_data: bool,
-    /// Whether the row may be data despite a known header, which can be a value such as the item
-    /// type `Inventory`.
+    /// Whether the row contains a number, and its only known headers may also be values.
     pub(super) may_be_data: bool,
 }
 
@@ -389,17 +388,14 @@ impl Columns {
             .collect();
         let known = known.iter().sum::<usize>() + named.iter().filter(is_there).count();
         let has_number = headers.iter().any(|cell| is_number(cell));
-        let has_gap = headers.len() < self.headers.len();
-        let is_uncounted_item = has_gap && self.has_any_header(FALLBACK_STOCK_LEVEL_HEADERS);
-        let is_surely_header =
-            self.has_any_header(SKU_HEADERS) || named.iter().any(|named| is_there(&named));
+        let value_like = self.unassigned_with_header(VALUE_LIKE_HEADERS).len();
         HeaderMismatch {
             known,
             cells: headers.len(),
             cause,
             listed: listed.join(", "),
             is_data: known == 0 && has_number,
-            may_be_data: !is_surely_header && (has_number || is_uncounted_item),
+            may_be_data: has_number && known <= value_like,
         }
     }
 }

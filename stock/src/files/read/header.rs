@@ -164,9 +164,7 @@ impl HeaderSearch {
                 // more cells.
                 Err(mismatch) if mismatch.is_data && most_headers_above > 1 => {}
                 // A row with more cells than any line above it may be the header below a title.
-                Err(mismatch)
-                    if mismatch.may_be_data
-                        && (2..=most_headers_above).contains(&mismatch.cells) => {}
+                Err(mismatch) if mismatch.may_be_data && mismatch.cells <= most_headers_above => {}
                 Err(mismatch) => {
                     if !mismatch.is_data {
                         most_headers_above = most_headers_above.max(mismatch.cells);

@@ -32,8 +32,15 @@ const LOCATION_SUFFIXES: [&str; 6] = ["", "s", "name", "code", "id", "no"];
 
 /// Words that show that a header does not name a location, as in `Store price` or `Bin location`.
 const NON_LOCATION_WORDS: &str = "price cost qty quantity units count available hand date url \
-    category view enabled bin shelf aisle rack tax taxes taxable vat gst prices pricing costs \
-    amount value rate fee discount margin markup currency reorder level min max minimum maximum";
+    category view enabled bin shelf aisle rack";
+
+/// Like [`NON_LOCATION_WORDS`], but not at the start of a header: `Outlet tax` is a tax, whereas
+/// `Tax warehouse` is a place.
+const NON_LOCATION_LATER_WORDS: &str = "tax taxes taxable vat gst prices pricing costs msrp rrp \
+    amount rate fee discount margin markup currency level min max minimum maximum sku status";
+
+/// Known headers that also occur as values, such as QuickBooks' item type `Inventory`.
+pub(super) const VALUE_LIKE_HEADERS: &[&str] = &["inventory", "stock", "warehouse", "location"];
 
 /// Words for units that have not arrived.
 const MISSING_UNIT_WORDS: &str =
@@ -212,7 +219,10 @@ pub(super) fn may_name_locations(header: &str) -> bool {
         let mut words = text.split(' ').filter_map(|word| word.strip_suffix(ending));
         words.any(|word| LOCATION_WORDS.split(' ').any(|known| known == word))
     };
+    let later_words = text.trim_start().trim_start_matches(char::is_alphanumeric);
     !is_figure
+        && !text.contains(" reorder point ")
+        && !has_any_word(later_words, NON_LOCATION_LATER_WORDS)
         && !has_any_word(&text, NON_LOCATION_WORDS)
         && LOCATION_SUFFIXES.iter().any(has_location)
 }
@@ -221,8 +231,10 @@ pub(super) fn may_name_locations(header: &str) -> bool {
 /// one location.
 pub(super) fn may_be_stock_of_one_location(header: &str) -> bool {
     let text = spaced_words(header);
-    let location = text.strip_prefix(" inventory ").unwrap_or_default();
-    !location.trim().is_empty() && !has_any_word(&text, NON_LOCATION_WORDS)
+    let Some(("inventory" | "stock", location)) = text.trim().split_once(' ') else {
+        return false;
+    };
+    !mentions_units(location) && !has_any_word(&text, "id code no level balance total")
 }
 
 /// Whether two headers start with the same word, as `Stock Leeds` and `Stock York` do.

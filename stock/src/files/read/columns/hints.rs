@@ -238,14 +238,17 @@ impl Columns {
     /// Whether a cell in one of the columns of
     /// [`find_location_columns`](Self::find_location_columns) names a place. With `--column
     /// available=`, a column such as `Depot` may have another location's units, and so may
-    /// `inventory_Depot` if the quantity is `inventory_Main`.
+    /// `inventory_Depot` if a count reads `inventory_Main`.
     pub(in crate::files::read) fn cell_names_location(&self, position: usize, cell: &str) -> bool {
         if self.surely_has_warehouses(position) {
             return !cell.is_empty();
         }
         let headers = [self.quantity_header(), &self.headers[position]];
-        let is_units = may_be_units(cell)
-            && (self.is_named_available || headers.into_iter().all(may_be_stock_of_one_location));
+        let is_stock_elsewhere = || {
+            self.mode != ImportMode::Delivery
+                && headers.into_iter().all(may_be_stock_of_one_location)
+        };
+        let is_units = may_be_units(cell) && (self.is_named_available || is_stock_elsewhere());
         cell.contains(char::is_alphanumeric) && !is_units
     }
 

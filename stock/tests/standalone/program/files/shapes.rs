@@ -156,10 +156,10 @@ async fn an_import_reads_random_files_written_by_the_csv_crate() {
 async fn an_error_shows_the_header_line_even_if_a_cell_below_resembles_a_header() {
     for file in [
         "Item Number,Item Type,Qty 1\n1950,Inventory,4\n",
-        "Item Number,Item Type,Qty 1\nA,Service,1\nB,Inventory,\n",
+        "Store,Leeds,,\nItem Number,Inventory,,\nA,4,,\n",
         "Item Number;Type;Place;Qty 1\nA;Stock;Warehouse;4\n",
-        "Report,Leeds\nItem Number,Qty,2026\nA,4,1\n",
-        "Report,Leeds,Monday\nItem Number,SKU,2026\n1950,A,1\n",
+        "Report,Leeds\nItem Number,Stock,2026\nA,4,1\n",
+        "Report,Leeds,Monday\nItem Number,Qty,2026\n1950,A,1\n",
     ] {
         let said = Shop::sqlite().import(file, &[]).await;
         said.complains("stock: ", "The line has `Item Number`");

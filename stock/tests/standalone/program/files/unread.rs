@@ -47,12 +47,7 @@ async fn the_stock_of_another_place_is_listed_first_and_gets_no_warning() {
         ("Note,", "x,", "Inventory Leeds", "Inventory York"),
         ("Note,", "x,", "Leeds", "York"),
         ("min_quantity,", "1,", "inventory_Leeds", "inventory_York"),
-        (
-            "Note,",
-            "x,",
-            "inventory_Main_Outlet",
-            "inventory_Warehouse",
-        ),
+        ("Note,", "x,", "inventory_Bay_View", "inventory_Warehouse"),
     ] {
         let (headers, cells) = (filler.repeat(10), cell.repeat(10));
         let file = format!("SKU,{headers}{chosen},{other}\nMUG,{cells}4,1\nTEE,{cells}2,3\n");
@@ -61,9 +56,16 @@ async fn the_stock_of_another_place_is_listed_first_and_gets_no_warning() {
         let start = format!("unread columns: `{other}`");
         assert!(said.is_clean().out.contains(&start), "{said:?}");
     }
-    let numbered = "SKU,Inventory,Inventory Site\nMUG,4,1\nTEE,2,3\n";
-    let said = Shop::sqlite().import(numbered, &[]).await;
-    said.complains("warning: ", "several locations");
+    for (quantity, mode) in [
+        ("Inventory", "--repeats=add"),
+        ("Inventory Balance", "--repeats=add"),
+        ("Inventory Received", "--add=7"),
+    ] {
+        let file = format!("SKU,{quantity},Inventory Site\nMUG,4,1\nMUG,2,3\n");
+        let flags = [mode, &format!("--column=quantity={quantity}")];
+        let said = Shop::sqlite().import(file, &flags).await;
+        said.complains("warning: ", "several locations");
+    }
 }
 
 #[tokio::test]
@@ -84,6 +86,8 @@ async fn a_delivery_to_several_places_gets_a_warning_whatever_their_header() {
         "Receiving Warehouse",
         "DestinationSite",
         "Stock site",
+        "Tax Warehouse",
+        "Reorder Location",
     ] {
         let said = shop.import(file(header), &DELIVERY).await;
         let start = format!("warning: the column `{header}`");

@@ -107,8 +107,13 @@ async fn check_lock_nodes_match(
     if agreed == mine || agreed == lock_nodes_in_legacy_form(nodes) {
         return Ok(());
     }
+    let before = if agreed == lock_nodes(&[]) {
+        "without REDLOCK_NODES"
+    } else {
+        "with other lock nodes"
+    };
     let reason = format!(
-        "{database} was last used with other lock nodes, or with none; use the same list. To \
+        "{database} was last used {before}; keep that setting. To \
          change the list, run `stock locks adopt` with the new REDLOCK_NODES, then restart any \
          running instances one at a time"
     );

@@ -155,7 +155,12 @@ fn explain_login_error(error: RedisError) -> RedisError {
         (_, Some((rejection, _))) => rejection,
         _ => return error,
     };
-    (error.kind(), "Redis rejected the login", reason.to_owned()).into()
+    (
+        ErrorKind::AuthenticationFailed,
+        "Redis rejected the login",
+        reason.to_owned(),
+    )
+        .into()
 }
 
 /// Tracks the failures since a Redis last worked, for backoff and to avoid repeating warnings.

@@ -24,7 +24,7 @@ async fn an_instance_fails_to_start_if_its_lock_nodes_differ_from_the_stored_one
     let message = refused.downcast::<SettingsError>().unwrap().to_string();
     for part in [
         "REDLOCK_NODES",
-        "last used with other lock nodes",
+        "last used without REDLOCK_NODES",
         "stock locks adopt",
     ] {
         assert!(message.contains(part), "{message}");

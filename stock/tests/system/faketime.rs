@@ -90,6 +90,14 @@ async fn prune_with_clocks(of_instance: &str, of_database: &str) {
     } else {
         by_age.complains("", CLOCKS_DIFFER).has_messages(1);
     }
+
+    let long_ago = SystemTime::now() - Duration::from_secs(100 * 86_400);
+    let said = prune(&humantime::format_rfc3339(long_ago).to_string()).await;
+    assert_eq!(said.status == Some(0), of_database != "-365d", "{said:#?}");
+    // Retention has left the second order, so only the command can remove it.
+    prune("88d").await;
+    let kept = if is_behind { kept } else { [4, 1] };
+    assert_eq!(backend.by_hand(counts).await, kept.map(Some));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -246,7 +246,7 @@ async fn the_demo_rejects_invalid_settings_and_shows_the_allowed_values() {
         (
             &[],
             &[("REDLOCK_NODES", "http://:hush@h:1")],
-            &["REDLOCK_NODES", "http://***@h:1", "redis://"],
+            &["REDLOCK_NODES", "http://***@h:1", "expected redis://"],
         ),
     ] {
         let output = demo(args, variables).await;

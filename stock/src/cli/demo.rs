@@ -42,8 +42,7 @@ use crate::instance::{Instance, Mode};
 use crate::metrics;
 use crate::service::{BoundListener, Service};
 use crate::settings::{
-    RepositoryKind, Secret, ServiceSettings, Settings, Tokens, number_parser, parse_address,
-    seconds_parser,
+    RepositoryKind, Secret, ServiceSettings, Settings, Tokens, number_parser, seconds_parser,
 };
 
 /// Simulates a flash sale and checks that nothing was oversold.
@@ -77,7 +76,7 @@ pub(crate) struct Demo {
     /// Address and port of the control room. If given, tokens apply as in `stock serve`, so
     /// non-loopback addresses require one [default: 127.0.0.1:8080, or a free port if that is
     /// taken]
-    #[arg(long, value_name = "ADDRESS:PORT", value_parser = parse_address)]
+    #[arg(long, value_name = "ADDRESS:PORT")]
     bind: Option<SocketAddr>,
     /// Open the control room in a browser
     #[arg(long)]

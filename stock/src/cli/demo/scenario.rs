@@ -137,23 +137,18 @@ impl Scenario<'_> {
             end: self.stop.child_token(),
         };
         let unattended = (!std::io::stdin().is_terminal()).then_some(UNATTENDED_SALE_SECONDS);
-        let seconds = self
-            .demo
-            .seconds
-            .as_ref()
-            .map(Duration::as_secs)
-            .or(unattended);
+        let duration = self.demo.seconds.or(unattended.map(Duration::from_secs));
         for sentence in self.protected_sale_explanation().split_inclusive(". ") {
             self.screen.print_event(sentence.trim_end());
         }
-        self.screen.print_event(&match seconds {
-            Some(seconds) => format!("The sale ends after {seconds} s."),
+        self.screen.print_event(&match duration {
+            Some(duration) => format!("The sale ends after {} s.", duration.as_secs()),
             None => "Ctrl-C ends the sale.".to_owned(),
         });
         let crashes = Crashes::new(&self.instances, &sale, self.screen);
         let protected = tokio::select! {
             results = sale.run(skus, self.screen) => results,
-            never = end_after(seconds.map(Duration::from_secs), &sale.end) => match never {},
+            never = end_after(duration, &sale.end) => match never {},
             never = self.show_progress(&sale, &unprotected.figures) => match never {},
             never = crashes.keep_crashing_the_writer() => match never {},
             never = crashes.handle_visitor_commands(self.service.subscribe_to_demo_commands()) => match never {},

@@ -17,7 +17,7 @@ use crate::instance::{check_node_urls, lock_nodes};
 use crate::redis_address::RedisAddress;
 use crate::repository::RowLock;
 use crate::settings::{Settings, SettingsError, Shown, WarmEntry, WarmList, accept_skus, shown};
-use crate::store::pruning::{MAX_CLOCK_DIFFERENCE, earlier_of_both_clocks};
+use crate::store::pruning::{MAX_CLOCK_DIFFERENCE, earlier_clock_time};
 use crate::store::{self, DatabaseUrl, Store, StoreError};
 
 #[derive(Debug, Subcommand)]
@@ -257,7 +257,7 @@ impl Logs {
                     .await
                     .with_context(|| url.to_string())?;
                 ensure_past(time, now)?;
-                prune_before(&store, time, earlier_of_both_clocks(now)).await
+                prune_before(&store, time, earlier_clock_time(now)).await
             }
             Cutoff::Age(age) => store.prune_older_than(age).await,
         };

@@ -121,9 +121,8 @@ impl<'a> Import<'a> {
             .try_collect()
             .await?;
         let columns = self.file.columns();
-        let change_warnings =
-            warnings::for_changes(self.inventory, columns, self.survey, &outcomes);
-        warnings.extend(change_warnings.await?);
+        let row_warnings = warnings::for_rows(self.inventory, columns, self.survey, &outcomes);
+        warnings.extend(row_warnings.await?);
         warnings.sort_by_key(|warning| warning.line);
         Ok(BatchReport {
             outcomes,

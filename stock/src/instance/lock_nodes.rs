@@ -166,7 +166,7 @@ fn node_setting_error(urls: &[String], error: ConfigError) -> SettingsError {
         }
         ConfigError::DuplicateNode { second, .. } => {
             let reason = "this server is listed twice, so it would vote twice; list each server \
-                once, whatever its users and database numbers";
+                once, even if the URLs have different users or database numbers";
             (second, reason.to_owned())
         }
         ConfigError::HiddenRestarts { node } => {

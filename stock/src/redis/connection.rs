@@ -143,7 +143,7 @@ async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
 }
 
 /// Names the setting to correct after a failed login. Also removes the command's arguments from the
-/// error: a server echoes the arguments of a command that it does not know, and those of the login
+/// error, because a server echoes the arguments of an unknown command, and the login's arguments
 /// include the password.
 fn explain_login_error(error: RedisError) -> RedisError {
     let echo = error

@@ -62,7 +62,7 @@ impl Store {
     /// Like [`prune`](Self::prune), for what has reached this age by both the database's clock and
     /// this machine's.
     pub(crate) async fn prune_older_than(&self, age: Duration) -> Result<(u64, u64), StoreError> {
-        let before = earlier_of_both_clocks(self.database_time().await?).checked_sub(age);
+        let before = earlier_clock_time(self.database_time().await?).checked_sub(age);
         self.prune(before.unwrap_or(SystemTime::UNIX_EPOCH)).await
     }
 
@@ -111,7 +111,7 @@ impl Store {
 
 /// Returns the database's current time or this machine's, whichever is earlier, and warns if they
 /// differ. Pruning cannot be undone, so one clock that is ahead must not make anything look old.
-pub(crate) fn earlier_of_both_clocks(database: SystemTime) -> SystemTime {
+pub(crate) fn earlier_clock_time(database: SystemTime) -> SystemTime {
     let local = SystemTime::now();
     let earlier = database.min(local);
     if earlier + MAX_CLOCK_DIFFERENCE < database.max(local) {
@@ -119,8 +119,8 @@ pub(crate) fn earlier_of_both_clocks(database: SystemTime) -> SystemTime {
             database_time = %humantime::format_rfc3339_seconds(database),
             machine_time = %humantime::format_rfc3339_seconds(local),
             "the clocks of the database and of this machine differ, so pruning uses the earlier \
-             time; correct the wrong clock. If the database's is behind, stop pruning first, \
-             because what it has stored since will look older than it is"
+             time; correct the wrong clock. If the database's clock is behind, stop pruning first, \
+             because entries written in the meantime will look older than they are"
         );
     }
     earlier
@@ -177,7 +177,7 @@ async fn find_prunable_entries(
         if whole == 0
             && let Some(obstacle) = entries.get(old)
         {
-            // Use the later clock, so that one that is behind cannot blame a correct entry.
+            // Use the later time, so that a slow clock causes no warning about a correct entry.
             let now = session.database_time().await?.max(SystemTime::now());
             warn_if_in_future(obstacle, now);
         }

@@ -15,7 +15,7 @@ use crate::files::read::rows::{ColumnUnits, RowEntry};
 use crate::inventory::{Error, Inventory};
 
 /// The warnings about the rows of a batch, including those that confirm the present stock.
-pub(super) async fn for_changes(
+pub(super) async fn for_rows(
     inventory: &Inventory,
     columns: &Columns,
     survey: &FirstPassFindings,

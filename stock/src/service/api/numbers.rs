@@ -28,7 +28,7 @@ pub(super) enum Number {
 }
 
 impl Number {
-    /// Validates the number as units that move. The request itself rejects 0.
+    /// Validates the number as the quantity of an operation. The domain rejects 0 later.
     pub(super) fn quantity(&self) -> Result<Quantity, Problem> {
         self.to_units(1)
     }
@@ -38,7 +38,7 @@ impl Number {
         self.to_units(0)
     }
 
-    /// Validates the number as the seconds of `expires_in`. The request itself checks their range.
+    /// Validates the number as the seconds of `expires_in`. The domain checks their range later.
     pub(super) fn to_expiry_seconds(&self) -> Result<u64, Problem> {
         let seconds = self.whole().filter(|seconds| *seconds <= MAX_INTEGER);
         seconds.ok_or_else(|| Problem::invalid(self.range_error("expires_in", 1, MAX_EXPIRES_IN)))

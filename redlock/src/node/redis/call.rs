@@ -17,11 +17,12 @@ const ESTIMATED_ARGUMENTS_PER_REQUEST: usize = 5;
 const ESTIMATED_BYTES_PER_REQUEST: usize = 192;
 
 /// The letters of the plan. Each tells the script that a request's terms follow in the arguments,
-/// repeat the last ones given, or are [`RequestTerms::RELEASE`] or [`RequestTerms::QUIET_RELEASE`].
-const PLAN_NEW_TERMS: u8 = b't';
-const PLAN_SAME_TERMS: u8 = b's';
-const PLAN_RELEASE: u8 = b'r';
-const PLAN_QUIET_RELEASE: u8 = b'q';
+/// repeat the last ones given, or are [`RequestParams::RELEASE`] or
+/// [`RequestParams::QUIET_RELEASE`].
+const CODE_NEW_PARAMS: u8 = b't';
+const CODE_SAME_PARAMS: u8 = b's';
+const CODE_RELEASE: u8 = b'r';
+const CODE_QUIET_RELEASE: u8 = b'q';
 
 /// The keys of the floor and of its timer. No counter has these names, because they lack a hash
 /// tag.
@@ -79,12 +80,13 @@ pub(super) fn encode_script_call(
         command.write_arg(key.as_bytes());
     }
     command.arg(floor_keys);
-    let plan = encode_plan(requests().map(|request| RequestTerms::of(request, notices)));
-    command.write_arg(&plan);
+    let request_codes =
+        encode_request_codes(requests().map(|request| RequestParams::of(request, notices)));
+    command.write_arg(&request_codes);
     command.write_arg_fmt(floor);
-    for (request, letter) in requests().zip(plan) {
-        if letter == PLAN_NEW_TERMS {
-            command.write_arg_fmt(RequestTerms::of(request, notices));
+    for (request, code) in requests().zip(request_codes) {
+        if code == CODE_NEW_PARAMS {
+            command.write_arg_fmt(RequestParams::of(request, notices));
         }
         command.arg(request.claim().map(|claim| claim.value()));
         command.arg(token_of(request).map(FencingToken::get));
@@ -97,11 +99,11 @@ pub(super) fn encode_script_call(
 pub(super) fn report_max_ttl_command(max_ttl: Duration) -> Cmd {
     let mut command = start_evalsha_command(1, 1);
     command.arg(MAX_TTL_KEY);
-    command.write_arg(&[PLAN_NEW_TERMS]);
+    command.write_arg(&[CODE_NEW_PARAMS]);
     command.write_arg_fmt(FloorMode::Ignored);
-    command.write_arg_fmt(RequestTerms {
+    command.write_arg_fmt(RequestParams {
         ttl: reported_max_ttl_lifetime(max_ttl),
-        ..RequestTerms::new("max_ttl")
+        ..RequestParams::new("max_ttl")
     });
     command.arg(millis_rounded_up(max_ttl));
     command
@@ -125,21 +127,21 @@ fn start_evalsha_command(requests: usize, keys: usize) -> Cmd {
 }
 
 /// Returns the plan: one letter for each request, which tells the script where to find its terms.
-fn encode_plan(terms: impl Iterator<Item = RequestTerms>) -> Vec<u8> {
+fn encode_request_codes(params: impl Iterator<Item = RequestParams>) -> Vec<u8> {
     let mut last_given = None;
-    let letter = |terms| {
-        if terms == RequestTerms::RELEASE {
-            PLAN_RELEASE
-        } else if terms == RequestTerms::QUIET_RELEASE {
-            PLAN_QUIET_RELEASE
-        } else if last_given.as_ref() == Some(&terms) {
-            PLAN_SAME_TERMS
+    let code = |params| {
+        if params == RequestParams::RELEASE {
+            CODE_RELEASE
+        } else if params == RequestParams::QUIET_RELEASE {
+            CODE_QUIET_RELEASE
+        } else if last_given.as_ref() == Some(&params) {
+            CODE_SAME_PARAMS
         } else {
-            last_given = Some(terms);
-            PLAN_NEW_TERMS
+            last_given = Some(params);
+            CODE_NEW_PARAMS
         }
     };
-    terms.map(letter).collect()
+    params.map(code).collect()
 }
 
 /// Returns the lock keys of a request, and the counters and marks that its operation needs.
@@ -168,7 +170,7 @@ fn token_of(request: &Request) -> Option<FencingToken> {
 
 /// The part of a request that most requests of a call have in common.
 #[derive(PartialEq, Eq)]
-struct RequestTerms {
+struct RequestParams {
     operation: &'static str,
     /// The number of lock keys.
     count: usize,
@@ -180,9 +182,9 @@ struct RequestTerms {
     notify: bool,
 }
 
-impl RequestTerms {
+impl RequestParams {
     /// The usual release, with and without a notice. NOTE: `lock.lua` has the same terms, as
-    /// `RELEASE_TERMS` and `QUIET_TERMS`.
+    /// `RELEASE_PARAMS` and `QUIET_PARAMS`.
     const RELEASE: Self = Self {
         notify: true,
         ..Self::QUIET_RELEASE
@@ -201,33 +203,33 @@ impl RequestTerms {
     }
 
     fn of(request: &Request, notices: NoticeMode) -> Self {
-        let mut terms = Self::new(operation_name(request));
-        terms.count = request.lock_keys().len();
+        let mut params = Self::new(operation_name(request));
+        params.count = request.lock_keys().len();
         // Set `remember`, the lifetime of the fencing counters, only if the request uses counters.
-        // The usual release uses none, and must equal `RequestTerms::RELEASE`, where `remember` is
+        // The usual release uses none, and must equal `RequestParams::RELEASE`, where `remember` is
         // zero.
         if let (Some(claim), [_, [_, ..], _]) = (request.claim(), keys_of(request)) {
-            terms.remember = claim.remember();
+            params.remember = claim.remember();
         }
         match request {
             Request::Acquire {
                 claim, ttl, span, ..
             } => {
-                terms.ttl = *ttl;
-                terms.span = if claim.is_shared() { 1 } else { *span };
+                params.ttl = *ttl;
+                params.span = if claim.is_shared() { 1 } else { *span };
             }
-            Request::Extend { ttl, .. } | Request::Heal { ttl, .. } => terms.ttl = *ttl,
+            Request::Extend { ttl, .. } | Request::Heal { ttl, .. } => params.ttl = *ttl,
             Request::Release { keep, notify, .. } => {
-                terms.ttl = *keep;
-                terms.notify = *notify && notices == NoticeMode::Published;
+                params.ttl = *keep;
+                params.notify = *notify && notices == NoticeMode::Published;
             }
             Request::Raise { .. } | Request::Inspect { .. } | Request::Info { .. } => {}
         }
-        terms
+        params
     }
 }
 
-impl fmt::Display for RequestTerms {
+impl fmt::Display for RequestParams {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,

@@ -37,13 +37,13 @@ local try = redis.pcall
 local replies = { 0 }
 
 -- Lists the reply of the request with this number.
-local function report(number, reply)
+local function add_reply(number, reply)
   replies[#replies + 1] = number
   replies[#replies + 1] = reply
 end
 
 -- The start of the channel on which the release of a key is published.
-local CHANNEL = 'redlock:released:'
+local CHANNEL_PREFIX = 'redlock:released:'
 
 -- Returns true if `proposal` is sure to be above a counter that held `stored`, so that it is the
 -- next token. Numbers with equally many digits compare like text, which is faster than arithmetic.
@@ -56,15 +56,15 @@ end
 -- The floor stands in for the counters that have expired. "Why a counter can expire" in proofs.md
 -- has the rules. Its key holds the floor and the high-water mark, with 16 digits each.
 
-local LEAST, MOST = '0000000000000000', '9999999999999999'
+local MIN_FLOOR, MAX_FLOOR = '0000000000000000', '9999999999999999'
 
 -- How long the timer runs, and how much longer than its lock key a short counter lives.
 -- NOTE: a short counter must outlive the timer.
-local TIMER, MINUTE = 50000, 60000
+local TIMER_TTL, COUNTER_MARGIN = 50000, 60000
 
 -- The client's time of day is nil unless the call makes short counters.
-local time, floor_key = #ARGV[2] == 16 and ARGV[2] or nil, KEYS[#KEYS - 1]
-local floor, high_mark = LEAST, LEAST
+local client_time, floor_key = #ARGV[2] == 16 and ARGV[2] or nil, KEYS[#KEYS - 1]
+local floor, high_mark = MIN_FLOOR, MIN_FLOOR
 
 if ARGV[2] ~= '' then
   local timer = KEYS[#KEYS]
@@ -76,20 +76,20 @@ if ARGV[2] ~= '' then
   end
   if not floor or #floor ~= 16 then
     -- The key is damaged, or cannot be read. No token is above this floor, so only grants fail.
-    floor, high_mark, time = MOST, MOST, nil
+    floor, high_mark, client_time = MAX_FLOOR, MAX_FLOOR, nil
   end
   -- A timer has more time left than it began with if the node's clock was set back.
-  local has_run_out = type(left) ~= 'number' or left < 0 or left > TIMER
+  local has_run_out = type(left) ~= 'number' or left < 0 or left > TIMER_TTL
   if has_run_out then
     floor = high_mark
   end
-  if time and (has_run_out or high_mark < time) then
-    local raised = high_mark < time and time or high_mark
+  if client_time and (has_run_out or high_mark < client_time) then
+    local raised = high_mark < client_time and client_time or high_mark
     -- NOTE: the timer may start only after the floor is written. A full node rejects that write.
     if try('SET', floor_key, floor .. ' ' .. raised).ok then
       high_mark = raised
       if has_run_out then
-        try('SET', timer, '', 'PX', TIMER)
+        try('SET', timer, '', 'PX', TIMER_TTL)
       end
     else
       floor = high_mark
@@ -101,7 +101,7 @@ end
 
 -- The terms that were given last. The two times are nil unless they belong to a usual acquire.
 -- `usual_life` is the life of its counter.
-local last_terms, usual_ttl, usual_life
+local last_params, fast_lock_ttl, fast_counter_ttl
 
 -- Runs the usual requests: an acquire of one key with one token, and its release. Begins with the
 -- request at KEYS[first] and ARGV[word], and adds to `replies` what `acquire` and `release` would.
@@ -111,47 +111,47 @@ local last_terms, usual_ttl, usual_life
 -- A usual proposal is above `lowest`, the floor. If counters are to be short, they live `extra`
 -- longer than their locks, and a usual proposal is not above `highest`, the high-water mark. These
 -- are arguments, because each outer variable of a function costs every call an allocation.
-local function run_usual(first, word, lowest, highest, extra)
+local function run_fast_path(first, arg_index, floor_token, max_short_token, counter_margin)
   -- The letters `t`, `r` and `q` of the plan, and the terms that `r` and `q` stand for.
-  local NEW_TERMS, RELEASE, QUIET = 116, 114, 113
-  local RELEASE_TERMS, QUIET_TERMS = 'release 1 0 0 0 1', 'release 1 0 0 0 0'
+  local NEW_PARAMS, RELEASE, QUIET = 116, 114, 113
+  local RELEASE_PARAMS, QUIET_PARAMS = 'release 1 0 0 0 1', 'release 1 0 0 0 0'
   -- The node finds a function's own variables fastest.
-  local keys, words, run, byte, number = KEYS, ARGV, try, string.byte, replies[1]
-  local plan = words[1]
-  local letter = byte(plan, number + 1)
-  while letter do
+  local keys, args, run, byte, number = KEYS, ARGV, try, string.byte, replies[1]
+  local request_codes = args[1]
+  local code = byte(request_codes, number + 1)
+  while code do
     local key = keys[first]
-    if letter == RELEASE or letter == QUIET then
-      local value = words[word]
+    if code == RELEASE or code == QUIET then
+      local value = args[arg_index]
       if run('GET', key) ~= value or run('DEL', key) ~= 1 then
         break
       end
-      local listeners = letter == RELEASE and run('PUBLISH', CHANNEL .. key, value)
+      local listeners = code == RELEASE and run('PUBLISH', CHANNEL_PREFIX .. key, value)
       if listeners ~= 0 and type(listeners) == 'number' then
-        report(number + 1, listeners + 1)
+        add_reply(number + 1, listeners + 1)
       end
-      first, word = first + 1, word + 1
+      first, arg_index = first + 1, arg_index + 1
     else
-      if letter == NEW_TERMS then
-        last_terms, word = words[word], word + 1
-        usual_ttl, usual_life = last_terms:match('^acquire 1 (%d+) 1 (%d+)')
-        if extra and usual_ttl then
-          usual_life = string.format('%d', usual_ttl + extra)
+      if code == NEW_PARAMS then
+        last_params, arg_index = args[arg_index], arg_index + 1
+        fast_lock_ttl, fast_counter_ttl = last_params:match('^acquire 1 (%d+) 1 (%d+)')
+        if counter_margin and fast_lock_ttl then
+          fast_counter_ttl = string.format('%d', fast_lock_ttl + counter_margin)
         end
       end
-      local proposal = words[word + 1]
-      local is_above_floor = usual_ttl and #proposal == 16 and lowest < proposal
-      if not is_above_floor or extra and highest < proposal then
+      local proposal = args[arg_index + 1]
+      local is_above_floor = fast_lock_ttl and #proposal == 16 and floor_token < proposal
+      if not is_above_floor or counter_margin and max_short_token < proposal then
         break
       end
-      local set = run('SET', key, words[word], 'NX', 'PX', usual_ttl)
+      local set = run('SET', key, args[arg_index], 'NX', 'PX', fast_lock_ttl)
       if set and set.ok then
         local counter = keys[first + 1]
-        local stored = run('SET', counter, proposal, 'PX', usual_life, 'GET')
+        local stored = run('SET', counter, proposal, 'PX', fast_counter_ttl, 'GET')
         if stored and not is_next_token(proposal, stored) then
           if type(stored) == 'string' then
             -- Restore it as a long counter, because it may be above the mark.
-            run('SET', counter, stored, 'PX', last_terms:match('(%d+) %d$'))
+            run('SET', counter, stored, 'PX', last_params:match('(%d+) %d$'))
           end
           run('DEL', key)
           break
@@ -162,21 +162,22 @@ local function run_usual(first, word, lowest, highest, extra)
         if type(left) ~= 'number' then
           break
         end
-        report(number + 1, { holder, left })
+        add_reply(number + 1, { holder, left })
       end
-      first, word = first + 2, word + 2
+      first, arg_index = first + 2, arg_index + 2
     end
     number = number + 1
-    letter = byte(plan, number + 1)
+    code = byte(request_codes, number + 1)
   end
   replies[1] = number
-  local release_terms = letter == RELEASE and RELEASE_TERMS or letter == QUIET and QUIET_TERMS
-  return first, word, release_terms or letter and last_terms
+  local release_params = code == RELEASE and RELEASE_PARAMS or code == QUIET and QUIET_PARAMS
+  return first, arg_index, release_params or code and last_params
 end
 
 -- Most calls end here. Creating the functions below costs a node more than a free lock does.
-local next_key, next_word, next_terms = run_usual(1, 3, floor, high_mark, time and MINUTE)
-if not next_terms then
+local next_key, next_arg, next_params =
+  run_fast_path(1, 3, floor, high_mark, client_time and COUNTER_MARGIN)
+if not next_params then
   return replies[2] and replies or -replies[1]
 end
 
@@ -204,13 +205,13 @@ end
 -- Publishes the release of a key. Returns the number of subscribers. A user without permission for
 -- the channel may still release.
 local function publish(key, value)
-  local listeners = try('PUBLISH', CHANNEL .. key, value)
+  local listeners = try('PUBLISH', CHANNEL_PREFIX .. key, value)
   return type(listeners) == 'number' and listeners or 0
 end
 
 -- Returns the number in a counter plus `span`. Fails if that is no token: Lua counts in doubles,
 -- which are exact below 2^53.
-local function token_in(counter, stored, span)
+local function checked_token(counter, stored, span)
   local number = tonumber(stored)
   if not number or number < 0 or number % 1 ~= 0 or number + span >= 2 ^ 53 then
     error('BADCOUNTER ' .. counter .. ' leaves no token below 2^53', 0)
@@ -220,51 +221,51 @@ end
 
 -- Returns `proposal`, or `span` above the floor if that is more.
 local function above_floor(proposal, span)
-  if floor == MOST then
+  if floor == MAX_FLOOR then
     -- Report why the key cannot be read, if that is the cause.
     call('GET', floor_key)
   end
-  local least = token_in(floor_key, floor, span)
+  local least = checked_token(floor_key, floor, span)
   return least > tonumber(proposal) and string.format('%.0f', least) or proposal
 end
 
 -- Returns the life of a counter that holds `token`, beside a lock key with `lock_life` left.
-local function life(terms, token, lock_life)
-  local number = time and tonumber(token)
+local function choose_counter_ttl(params, token, lock_ttl)
+  local number = client_time and tonumber(token)
   if not number then
-    return terms.remember
+    return params.remember
   end
   -- NOTE: the second must not count from the mark, or tokens that are ahead could lift it in steps.
-  if number > tonumber(high_mark) and number < math.max(time, floor) + 1000000 then
+  if number > tonumber(high_mark) and number < math.max(client_time, floor) + 1000000 then
     local raised = string.format('%016.0f', number)
     if try('SET', floor_key, floor .. ' ' .. raised).ok then
       high_mark = raised
     end
   end
   local is_short = number <= tonumber(high_mark)
-  return is_short and string.format('%d', lock_life + MINUTE) or terms.remember
+  return is_short and string.format('%d', lock_ttl + COUNTER_MARGIN) or params.remember
 end
 
 -- Exclusive leases --------------------------------------------------------------------------------
 
 -- Raises the counters to one number: at least `proposal`, and at least `span` above the floor and
 -- each of them. Returns this number.
-local function reserve(first, last, terms, proposal)
-  local top = above_floor(proposal, tonumber(terms.span))
-  local top_life = life(terms, top, terms.ttl)
-  for i = first + terms.count, last + terms.count do
+local function reserve(first, last, params, proposal)
+  local top = above_floor(proposal, tonumber(params.span))
+  local counter_ttl = choose_counter_ttl(params, top, params.ttl)
+  for i = first + params.count, last + params.count do
     -- One command is enough if the proposal is above the counter, which is the usual case.
-    local stored = call('SET', KEYS[i], top, 'PX', top_life, 'GET')
-    if stored and (terms.span ~= '1' or not is_next_token(top, stored)) then
-      local is_token, needed = pcall(token_in, KEYS[i], stored, tonumber(terms.span))
+    local stored = call('SET', KEYS[i], top, 'PX', counter_ttl, 'GET')
+    if stored and (params.span ~= '1' or not is_next_token(top, stored)) then
+      local is_token, needed = pcall(checked_token, KEYS[i], stored, tonumber(params.span))
       if not is_token then
-        call('SET', KEYS[i], stored, 'PX', terms.remember)
+        call('SET', KEYS[i], stored, 'PX', params.remember)
         error(needed, 0)
       elseif needed > tonumber(top) then
         top = string.format('%.0f', needed)
-        top_life = life(terms, top, terms.ttl)
-        for raised = first + terms.count, i do
-          call('SET', KEYS[raised], top, 'PX', top_life)
+        counter_ttl = choose_counter_ttl(params, top, params.ttl)
+        for raised = first + params.count, i do
+          call('SET', KEYS[raised], top, 'PX', counter_ttl)
         end
       end
     end
@@ -275,16 +276,16 @@ end
 -- Sets every key to the value, or none of them, and reserves `span` tokens that no other client
 -- gets. Returns 1 if the largest of them is `proposal`, else the largest as a string. If a key is
 -- held, returns its value and its remaining time (-1: it never expires).
-local function acquire(first, last, terms, value, proposal)
+local function acquire(first, last, params, value, proposal)
   for i = first, last do
-    if not call('SET', KEYS[i], value, 'NX', 'PX', terms.ttl) then
+    if not call('SET', KEYS[i], value, 'NX', 'PX', params.ttl) then
       for set = first, i - 1 do
         call('DEL', KEYS[set])
       end
       return { call('GET', KEYS[i]), call('PTTL', KEYS[i]) }
     end
   end
-  local is_reserved, top = pcall(reserve, first, last, terms, proposal)
+  local is_reserved, top = pcall(reserve, first, last, params, proposal)
   if not is_reserved then
     for set = first, last do
       call('DEL', KEYS[set])
@@ -296,14 +297,14 @@ end
 
 -- Deletes every key that holds the value, and publishes the value if `notify` is set.
 -- Returns the largest number of subscribers plus 1, or 0 if a key did not hold the value.
-local function release(first, last, terms, value)
+local function release(first, last, params, value)
   local listeners, has_all = 0, true
   for i = first, last do
     if holder(KEYS[i]) == value then
       call('DEL', KEYS[i])
-      local heard = terms.notify and publish(KEYS[i], value) or 0
-      if heard > listeners then
-        listeners = heard
+      local notified = params.notify and publish(KEYS[i], value) or 0
+      if notified > listeners then
+        listeners = notified
       end
     else
       has_all = false
@@ -313,7 +314,7 @@ local function release(first, last, terms, value)
 end
 
 -- Extends every key to at least `ttl` from now, if all of them hold the value. Returns 1, else 0.
-local function extend(first, last, terms, value, token)
+local function extend(first, last, params, value, token)
   for i = first, last do
     if holder(KEYS[i]) ~= value then
       return 0
@@ -322,18 +323,19 @@ local function extend(first, last, terms, value, token)
   for i = first, last do
     -- A renewal with a shorter ttl must not cut a longer lease.
     local left = call('PTTL', KEYS[i])
-    if left < 0 and terms.ttl == '0' then
+    if left < 0 and params.ttl == '0' then
       -- A `ttl` of 0 only checks the key. PEXPIRE would delete it if an operator has run PERSIST.
-      left = terms.remember
-    elseif left < tonumber(terms.ttl) then
-      call('PEXPIRE', KEYS[i], terms.ttl)
-      left = terms.ttl
+      left = params.remember
+    elseif left < tonumber(params.ttl) then
+      call('PEXPIRE', KEYS[i], params.ttl)
+      left = params.ttl
     end
     -- A counter must not expire before the lease whose token it holds.
-    local counter = KEYS[i + terms.count]
-    local counter_life = life(terms, time and try('GET', counter) or token, left)
-    if call('PEXPIRE', counter, counter_life) == 0 then
-      call('SET', counter, token, 'PX', counter_life)
+    local counter = KEYS[i + params.count]
+    local counter_ttl =
+      choose_counter_ttl(params, client_time and try('GET', counter) or token, left)
+    if call('PEXPIRE', counter, counter_ttl) == 0 then
+      call('SET', counter, token, 'PX', counter_ttl)
     end
   end
   return 1
@@ -343,59 +345,59 @@ end
 -- so these are only created on demand.
 local function rare_operations()
   -- Raises every counter to at least the token. Token 0 belongs to no lease, and needs no counter.
-  local function record(first, last, terms, token)
+  local function record(first, last, params, token)
     if token == '0' then
       return
     end
     for i = first, last do
-      local counter = KEYS[i + terms.count]
-      local stored = token_in(counter, call('GET', counter) or 0, 0)
-      local lock_life = math.max(call('PTTL', KEYS[i]), terms.ttl)
-      local counter_life = life(terms, math.max(stored, token), lock_life)
-      call('PEXPIRE', counter, counter_life)
+      local counter = KEYS[i + params.count]
+      local stored = checked_token(counter, call('GET', counter) or 0, 0)
+      local lock_ttl = math.max(call('PTTL', KEYS[i]), params.ttl)
+      local counter_ttl = choose_counter_ttl(params, math.max(stored, token), lock_ttl)
+      call('PEXPIRE', counter, counter_ttl)
       if stored < tonumber(token) then
-        call('SET', counter, token, 'PX', counter_life)
+        call('SET', counter, token, 'PX', counter_ttl)
       end
     end
   end
 
   -- Records the token, if every key holds the value. Returns 1, else 0.
-  local function raise(first, last, terms, value, token)
+  local function raise(first, last, params, value, token)
     for i = first, last do
       -- Otherwise a client whose lease is over could record the token of the next holder.
       if holder(KEYS[i]) ~= value then
         return 0
       end
     end
-    record(first, last, terms, token)
+    record(first, last, params, token)
     return 1
   end
 
   -- Sets the keys that the node lacks, and records the token. Returns 1, or 0 and changes nothing
   -- if a key holds another value.
-  local function heal(first, last, terms, value, token)
+  local function heal(first, last, params, value, token)
     for i = first, last do
       local found = holder(KEYS[i])
       if found and found ~= value then
         return 0
       end
     end
-    record(first, last, terms, token)
+    record(first, last, params, token)
     for i = first, last do
-      call('SET', KEYS[i], value, 'NX', 'PX', terms.ttl)
+      call('SET', KEYS[i], value, 'NX', 'PX', params.ttl)
     end
     return 1
   end
 
   -- Lets every key that holds the value expire after `ttl`, unless it expires sooner.
   -- Returns 1, or 0 if a key did not hold the value.
-  local function shorten(first, last, terms, value)
+  local function shorten(first, last, params, value)
     local has_all = true
     for i = first, last do
       if holder(KEYS[i]) ~= value then
         has_all = false
-      elseif call('PTTL', KEYS[i]) > tonumber(terms.ttl) then
-        call('PEXPIRE', KEYS[i], terms.ttl)
+      elseif call('PTTL', KEYS[i]) > tonumber(params.ttl) then
+        call('PEXPIRE', KEYS[i], params.ttl)
       end
     end
     return has_all and 1 or 0
@@ -413,11 +415,11 @@ local function rare_operations()
 
   -- Stores a client's longest lease time for `ttl`, unless the key has a longer one or the time is
   -- 0. Returns the time that was there before, or 0. A node that takes no writes still responds.
-  local function tell_max_ttl(first, _, terms, max_ttl)
+  local function record_max_ttl(first, _, params, max_ttl)
     local stored = tonumber(try('GET', KEYS[first])) or 0
     if max_ttl ~= '0' and stored <= tonumber(max_ttl) then
-      try('PEXPIRE', KEYS[first], terms.ttl)
-      try('SET', KEYS[first], max_ttl, 'PX', terms.ttl)
+      try('PEXPIRE', KEYS[first], params.ttl)
+      try('SET', KEYS[first], max_ttl, 'PX', params.ttl)
     end
     return stored
   end
@@ -427,7 +429,7 @@ local function rare_operations()
     heal = heal,
     shorten = shorten,
     inspect = inspect,
-    max_ttl = tell_max_ttl,
+    max_ttl = record_max_ttl,
   }
 end
 
@@ -446,14 +448,14 @@ local function reader_operations()
   local SHARED = 'redlock:shared'
   -- Every operation rewrites the list while the node serves no other client, so it has a limit.
   -- NOTE: `protocol/resource.rs` has the same two values.
-  local MOST_READERS, FULL = 256, 'redlock:shared:full'
+  local MAX_READERS, FULL = 256, 'redlock:shared:full'
 
   -- Reads a lock key. Returns nil if the key holds anything but a list of readers. Otherwise `own`
   -- is the remaining time of the reader with `value`, or 0 if it is not listed. `values` and
   -- `rests` are the other readers and their remaining times. `left` is the key's remaining time.
   local function read(key, value)
-    local values, rests, text = {}, {}, holder(key)
-    local lock = { own = 0, left = 0, values = values, rests = rests }
+    local values, reader_ttls, text = {}, {}, holder(key)
+    local lock = { own = 0, left = 0, values = values, reader_ttls = reader_ttls }
     if not text then
       return lock
     elseif text == true or text:sub(1, #SHARED + 1) ~= SHARED .. '\n' then
@@ -465,14 +467,14 @@ local function reader_operations()
       return nil
     end
     lock.left = left
-    for reader, early in text:gmatch('\n([^\n]+)\n(%d+)') do
-      length = length + #reader + #early + 2
-      local rest = left - early
-      if rest > 0 and reader == value then
-        lock.own = rest
-      elseif rest > 0 then
+    for reader, expiry_offset in text:gmatch('\n([^\n]+)\n(%d+)') do
+      length = length + #reader + #expiry_offset + 2
+      local reader_ttl = left - expiry_offset
+      if reader_ttl > 0 and reader == value then
+        lock.own = reader_ttl
+      elseif reader_ttl > 0 then
         count = count + 1
-        values[count], rests[count] = reader, rest
+        values[count], reader_ttls[count] = reader, reader_ttl
       end
     end
     return length == #text and lock or nil
@@ -481,22 +483,22 @@ local function reader_operations()
   -- Writes a lock key: the other readers of `lock`, and the one with `value` for the time `own`,
   -- unless that is 0. Deletes the key and returns false if no reader is left.
   local function write(key, lock, value, own)
-    local values, rests = lock.values, lock.rests
+    local values, reader_ttls = lock.values, lock.reader_ttls
     if own > 0 then
-      values[#values + 1], rests[#rests + 1] = value, own
+      values[#values + 1], reader_ttls[#reader_ttls + 1] = value, own
     end
     if #values == 0 then
       call('DEL', key)
       return false
     end
     local lines, longest, format = { SHARED }, 0, string.format
-    for i = 1, #rests do
-      if rests[i] > longest then
-        longest = rests[i]
+    for i = 1, #reader_ttls do
+      if reader_ttls[i] > longest then
+        longest = reader_ttls[i]
       end
     end
-    for i = 1, #rests do
-      lines[2 * i], lines[2 * i + 1] = values[i], format('%d', longest - rests[i])
+    for i = 1, #reader_ttls do
+      lines[2 * i], lines[2 * i + 1] = values[i], format('%d', longest - reader_ttls[i])
     end
     call('SET', key, table.concat(lines, '\n'), 'PX', longest)
     return true
@@ -504,76 +506,76 @@ local function reader_operations()
 
   -- Lists the reader in all `locks` for at least `ttl`. Raises the counters to one number: at least
   -- `token`, and at least `span` above each of them. Returns this number.
-  local function enter(first, last, terms, locks, value, token)
+  local function store_reader(first, last, params, locks, value, token)
     local top = tonumber(token)
-    for i = first + terms.count, last + terms.count do
+    for i = first + params.count, last + params.count do
       local stored = call('GET', KEYS[i])
-      top = math.max(top, stored and token_in(KEYS[i], stored, tonumber(terms.span)) or 0)
+      top = math.max(top, stored and checked_token(KEYS[i], stored, tonumber(params.span)) or 0)
     end
     top = string.format('%.0f', top)
     for i = first, last do
-      local lock_life = math.max(locks[i].left, terms.ttl)
-      call('SET', KEYS[i + terms.count], top, 'PX', life(terms, top, lock_life))
-      write(KEYS[i], locks[i], value, math.max(locks[i].own, tonumber(terms.ttl)))
+      local lock_ttl = math.max(locks[i].left, params.ttl)
+      call('SET', KEYS[i + params.count], top, 'PX', choose_counter_ttl(params, top, lock_ttl))
+      write(KEYS[i], locks[i], value, math.max(locks[i].own, tonumber(params.ttl)))
     end
     return top
   end
 
   -- Adds a reader, with a new token. New readers wait behind the mark of a waiting writer, and
   -- while the list is full.
-  local function join(first, last, terms, value, proposal)
+  local function join(first, last, params, value, proposal)
     local locks = {}
     for i = first, last do
-      local mark = KEYS[i + 2 * terms.count]
-      local is_marked = holder(mark)
-      locks[i] = not is_marked and read(KEYS[i], value)
+      local writer_key = KEYS[i + 2 * params.count]
+      local is_writer_waiting = holder(writer_key)
+      locks[i] = not is_writer_waiting and read(KEYS[i], value)
       if not locks[i] then
-        local obstacle = is_marked and mark or KEYS[i]
+        local obstacle = is_writer_waiting and writer_key or KEYS[i]
         return { call('GET', obstacle), call('PTTL', obstacle) }
-      elseif #locks[i].values >= MOST_READERS then
+      elseif #locks[i].values >= MAX_READERS then
         return { FULL, call('PTTL', KEYS[i]) }
       end
     end
-    local top = enter(first, last, terms, locks, value, above_floor(proposal, 1))
+    local top = store_reader(first, last, params, locks, value, above_floor(proposal, 1))
     return top == proposal and 1 or top
   end
 
   -- Keeps a reader for at least `ttl`, if `admits` is true of every lock key.
-  local function stay(admits, first, last, terms, value, token)
+  local function keep_reader(is_allowed, first, last, params, value, token)
     local locks = {}
     for i = first, last do
       locks[i] = read(KEYS[i], value)
-      if not locks[i] or not admits(locks[i]) then
+      if not locks[i] or not is_allowed(locks[i]) then
         return 0
       end
     end
     -- The first write, which a full node accepts.
-    call('PEXPIRE', KEYS[first + terms.count], terms.remember)
-    enter(first, last, terms, locks, value, token)
+    call('PEXPIRE', KEYS[first + params.count], params.remember)
+    store_reader(first, last, params, locks, value, token)
     return 1
   end
 
   -- Extends a reader that every key lists.
   local function renew(...)
-    return stay(function(lock) return lock.own > 0 end, ...)
+    return keep_reader(function(lock) return lock.own > 0 end, ...)
   end
 
   -- Gives a reader its place back, unless a writer has a key.
   local function rejoin(...)
-    return stay(function() return true end, ...)
+    return keep_reader(function() return true end, ...)
   end
 
   -- Lets a reader stay for at most `ttl`. The last reader that leaves publishes the release.
-  local function leave(first, last, terms, value)
+  local function leave(first, last, params, value)
     local listeners, has_all = 0, true
     for i = first, last do
       local lock = read(KEYS[i], value)
       if lock and lock.own > 0 then
         -- The first write, which a full node accepts.
         call('PEXPIRE', KEYS[i], lock.left)
-        local own = math.min(lock.own, tonumber(terms.ttl))
+        local own = math.min(lock.own, tonumber(params.ttl))
         local is_held = write(KEYS[i], lock, value, own)
-        if not is_held and terms.notify then
+        if not is_held and params.notify then
           listeners = math.max(listeners, publish(KEYS[i], SHARED))
         end
       else
@@ -612,26 +614,26 @@ local function operation(name)
 end
 
 local parsed = {}
-while next_terms do
-  local terms = parsed[next_terms]
-  if not terms then
+while next_params do
+  local params = parsed[next_params]
+  if not params then
     local name, count, ttl, span, remember, notify =
-      next_terms:match('(%S+) (%d+) (%d+) (%d+) (%d+) (%d)')
-    local run, keys, words = operation(name)
-    terms = {
-      run = run, keys = keys, words = words,
+      next_params:match('(%S+) (%d+) (%d+) (%d+) (%d+) (%d)')
+    local run, keys, args = operation(name)
+    params = {
+      run = run, keys = keys, args = args,
       count = tonumber(count), ttl = ttl, span = span, remember = remember, notify = notify == '1',
     }
-    parsed[next_terms] = terms
+    parsed[next_params] = params
   end
-  local last, value, token = next_key + terms.count - 1, ARGV[next_word], ARGV[next_word + 1]
-  local is_done, reply = pcall(terms.run, next_key, last, terms, value, token)
+  local last, value, token = next_key + params.count - 1, ARGV[next_arg], ARGV[next_arg + 1]
+  local is_done, reply = pcall(params.run, next_key, last, params, value, token)
   replies[1] = replies[1] + 1
   if reply ~= 1 then
-    report(replies[1], is_done and reply or { tostring(reply) })
+    add_reply(replies[1], is_done and reply or { tostring(reply) })
   end
-  next_key, next_word = next_key + terms.keys * terms.count, next_word + terms.words
-  next_key, next_word, next_terms =
-    run_usual(next_key, next_word, floor, high_mark, time and MINUTE)
+  next_key, next_arg = next_key + params.keys * params.count, next_arg + params.args
+  next_key, next_arg, next_params =
+    run_fast_path(next_key, next_arg, floor, high_mark, client_time and COUNTER_MARGIN)
 end
 return replies[2] and replies or -replies[1]

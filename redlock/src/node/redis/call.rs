@@ -16,7 +16,7 @@ use crate::protocol::resource::MAX_TTL_KEY;
 const ESTIMATED_ARGUMENTS_PER_REQUEST: usize = 5;
 const ESTIMATED_BYTES_PER_REQUEST: usize = 192;
 
-/// The letters of the plan. Each tells the script that a request's terms follow in the arguments,
+/// The request codes. Each tells the script that a request's parameters follow in the arguments,
 /// repeat the last ones given, or are [`RequestParams::RELEASE`] or
 /// [`RequestParams::QUIET_RELEASE`].
 const CODE_NEW_PARAMS: u8 = b't';
@@ -126,7 +126,7 @@ fn start_evalsha_command(requests: usize, keys: usize) -> Cmd {
     command
 }
 
-/// Returns the plan: one letter for each request, which tells the script where to find its terms.
+/// Returns a one-letter code for each request, which tells the script where to find its parameters.
 fn encode_request_codes(params: impl Iterator<Item = RequestParams>) -> Vec<u8> {
     let mut last_given = None;
     let code = |params| {
@@ -144,14 +144,13 @@ fn encode_request_codes(params: impl Iterator<Item = RequestParams>) -> Vec<u8> 
     params.map(code).collect()
 }
 
-/// Returns the lock keys of a request, and the counters and marks that its operation needs.
+/// Returns the lock keys of a request, and the counters and waiting-writer keys that it needs.
 fn keys_of(request: &Request) -> [&[String]; 3] {
     match (request, request.claim()) {
         (Request::Release { .. }, Some(claim)) => [claim.keys(), &[], &[]],
         (Request::Acquire { .. }, Some(claim)) => [claim.keys(), claim.counters(), claim.marks()],
-        // Only an acquire needs the marks, the keys that waiting writers set. Leave them out here,
-        // because they seldom exist, and a cluster that is moving a slot rejects a call with a
-        // missing key.
+        // Only an acquire needs the waiting-writer keys. Leave them out here, because they seldom
+        // exist, and a cluster that is moving a slot rejects a call with a missing key.
         (_, Some(claim)) => [claim.keys(), claim.counters(), &[]],
         (_, None) => [request.lock_keys(), &[], &[]],
     }
@@ -183,8 +182,8 @@ struct RequestParams {
 }
 
 impl RequestParams {
-    /// The usual release, with and without a notice. NOTE: `lock.lua` has the same terms, as
-    /// `RELEASE_PARAMS` and `QUIET_PARAMS`.
+    /// The release of one key, with and without a notice. NOTE: `lock.lua` has the same parameters,
+    /// as `RELEASE_PARAMS` and `QUIET_PARAMS`.
     const RELEASE: Self = Self {
         notify: true,
         ..Self::QUIET_RELEASE
@@ -206,7 +205,7 @@ impl RequestParams {
         let mut params = Self::new(operation_name(request));
         params.count = request.lock_keys().len();
         // Set `remember`, the lifetime of the fencing counters, only if the request uses counters.
-        // The usual release uses none, and must equal `RequestParams::RELEASE`, where `remember` is
+        // A release uses none, and must equal `RequestParams::RELEASE`, where `remember` is
         // zero.
         if let (Some(claim), [_, [_, ..], _]) = (request.claim(), keys_of(request)) {
             params.remember = claim.remember();

@@ -1,68 +1,124 @@
--- Runs requests one after another. A request that fails does not stop the next ones. Its reply is
--- a list of one text, which no other reply is.
+-- Everything that a Redis server (a node) does for a lock. One call runs a batch of requests in
+-- order, and a request that fails does not stop the others. All ttls are in milliseconds.
 --
--- The usual reply of every operation is 1, and is left out. The script returns the number of
--- requests, and then the number and the reply of each request with another reply. So `{ 3, 2, 0 }`
--- says that the second of three requests has the reply 0. If all replies are the usual one, the
--- script returns only the negated number of requests, because a list costs the node more.
+-- A lock key holds its holder's unique value, and its counter holds the latest fencing token. The
+-- client proposes the next token, normally its time of day in microseconds, and the node raises
+-- the proposal if it is too low. The floor, described below, lets counters expire safely.
 --
--- In ARGV a request is its terms, then the value and the token if its operation has them. The terms
--- are one word:
+-- For example, this call acquires `order:42` for 10 s and then releases `order:41`:
 --
---   acquire 1 10000 1 86400000 0
+--   KEYS[1]  order:42                       request 1: the lock key
+--   KEYS[2]  redlock:fence:{order:42}       request 1: its counter
+--   KEYS[3]  order:41                       request 2: the lock key
+--   KEYS[4]  redlock:fence:floor            the floor
+--   KEYS[5]  redlock:fence:timer            the floor's timer
+--   ARGV[1]  tr                             the request codes
+--   ARGV[2]  1798761600005000               the floor mode
+--   ARGV[3]  acquire 1 10000 1 86400000 0   request 1: the parameters
+--   ARGV[4]  web1:4711:kZ3...               request 1: the value
+--   ARGV[5]  1798761600001234               request 1: the proposed token
+--   ARGV[6]  web1:4711:Qp8...               request 2: the value
 --
--- These are `operation`, `count` (of lock keys), `ttl`, `span` (how many tokens to reserve),
--- `remember` (the life of a long counter) and `notify` (1: publish a release). Times are
--- milliseconds.
+-- Its response could be:
 --
--- Every word costs the node time, so most requests leave their terms out. ARGV[1] is the plan, with
--- one letter for each request: `t` if its terms follow, `s` for the same terms as the last ones
--- that were given, `r` for the usual release, and `q` for the same release without a notice.
+--   -2                                      the proposal was granted, and `order:41` was released
+--   { 2, 1, '1798761600009001' }            the same, but with this larger token
+--   { 2, 1, { 'web2:93:xT1...', 8500 } }    another client holds `order:42` for 8.5 s more
+--   { 2, 2, 0 }                             `order:41` no longer held this client's value
+--   { 2, 2, 4 }                             three subscribers were notified of the release
 --
--- In KEYS a request is its lock keys, then their fencing counters, then the marks of waiting
--- writers. Its lock keys are KEYS[first] to KEYS[last]. The counter of KEYS[i] is KEYS[i + count],
--- and its mark is KEYS[i + 2 * count]. `operation`, at the end, says what each request has.
+-- The response
 --
--- ARGV[2] says what the call does with the floor. If it is empty, the call does not see the floor.
--- Otherwise the last two KEYS are the floor's key and its timer. With `-`, the call only obeys the
--- floor. With the client's time of day, in 16 digits of microseconds, it also makes short
--- counters.
+-- Each request has a reply, described at its operation's function. The reply 1 means plain success
+-- and is omitted, so the response is the number of requests, followed by the position and the reply
+-- of each request that did not return 1. If all of them returned 1, the response is just minus the
+-- number of requests, because an integer is cheaper for the node than an array. A request that
+-- raises an error replies `{ message }`, and no other reply is an array of one element.
 --
--- A node at `maxmemory` rejects SET, unless the script has already written. It never rejects DEL or
--- PEXPIRE. So operations on a held lease call one of these first, and work on a full node.
+-- ARGV
+--
+-- Each argument costs the node time, so most requests omit their parameters. ARGV[1] has a
+-- one-letter code for each request, which says where to find them:
+--
+--   t  the parameters are the request's first argument
+--   s  the same parameters as the latest `t` request
+--   r  none are needed: release one key, and notify subscribers
+--   q  like `r`, but quietly, without notifying
+--
+-- ARGV[2] is the floor mode:
+--
+--   empty      ignore the floor, and use long counters
+--   -          grant only tokens above the floor, and use long counters
+--   16 digits  grant only tokens above the floor, and use short counters where possible. The digits
+--              are the client's time of day in microseconds
+--
+-- The requests follow, each with its parameters (for `t`), and then its value and its token if the
+-- operation takes them. The parameters are six fields in a single argument, with 0 for unused ones:
+--
+--   operation  its name. The function `operation`, at the end, lists the keys and arguments of each
+--   count      the number of lock keys
+--   ttl        the ttl of the lock keys
+--   span       how many consecutive tokens to reserve
+--   remember   the ttl of a long counter
+--   notify     1 to publish a release
+--
+-- KEYS
+--
+-- Each request has its lock keys, which the functions below receive as KEYS[first] to KEYS[last].
+-- If the operation needs them, the counters follow, and then the waiting-writer keys (see `join`).
+-- So the counter of KEYS[i] is KEYS[i + count], and its waiting-writer key is KEYS[i + 2 * count].
+-- Unless the floor mode is empty, the call's last two keys are the floor and its timer.
+--
+-- Full nodes
+--
+-- A node at `maxmemory` rejects SET unless the script has already written something, but it never
+-- rejects DEL or PEXPIRE. Operations on a held lease therefore call one of those two first, so that
+-- they still work on a full node.
 
 local try = redis.pcall
 
--- What the script returns. The first element counts the requests that have run.
+-- The response so far. Its first element is the number of requests that have run.
 local replies = { 0 }
 
--- Lists the reply of the request with this number.
+-- Adds the reply of the request at position `number` to the response.
 local function add_reply(number, reply)
   replies[#replies + 1] = number
   replies[#replies + 1] = reply
 end
 
--- The start of the channel on which the release of a key is published.
+-- A release is published on this prefix followed by the lock key.
 local CHANNEL_PREFIX = 'redlock:released:'
 
--- Returns true if `proposal` is sure to be above a counter that held `stored`, so that it is the
--- next token. Numbers with equally many digits compare like text, which is faster than arithmetic.
+-- Returns true if `proposal` is certainly larger than the `stored` counter, and so can be granted
+-- as it is. Numbers of equal length can be compared as strings, which is faster than converting
+-- them.
 local function is_next_token(proposal, stored)
   return #stored == #proposal and stored < proposal
 end
 
 -- The floor ---------------------------------------------------------------------------------------
 
--- The floor stands in for the counters that have expired. "Why a counter can expire" in proofs.md
--- has the rules. Its key holds the floor and the high-water mark, with 16 digits each.
+-- Tokens must keep growing after a counter has expired, so a node keeps two numbers for all of its
+-- locks. They have 16 digits each, and share a key that never expires:
+--
+--   the floor            new tokens must be above it
+--   the high-water mark  follows the clients' time of day, and becomes the floor whenever the
+--                        timer, a key with a ttl of 50 s, has run out
+--
+-- A counter may be short only if its token is at or below the high-water mark. It then gets its
+-- lock key's ttl plus a minute. By the time it expires the timer has run out, so the next call that
+-- reads the floor finds it at or above the forgotten token. Any other counter is long: it expires
+-- `remember` after its last use, whether or not the floor has reached it.
+--
+-- "Why a counter can expire" in proofs.md has the proof and its limits.
 
 local MIN_FLOOR, MAX_FLOOR = '0000000000000000', '9999999999999999'
 
--- How long the timer runs, and how much longer than its lock key a short counter lives.
--- NOTE: a short counter must outlive the timer.
+-- The timer's ttl, and the time that a short counter gets on top of its lock key's ttl. NOTE: the
+-- margin must be the longer one, so that a short counter outlives the timer.
 local TIMER_TTL, COUNTER_MARGIN = 50000, 60000
 
--- The client's time of day is nil unless the call makes short counters.
+-- `client_time` is nil unless this call uses short counters.
 local client_time, floor_key = #ARGV[2] == 16 and ARGV[2] or nil, KEYS[#KEYS - 1]
 local floor, high_mark = MIN_FLOOR, MIN_FLOOR
 
@@ -75,17 +131,18 @@ if ARGV[2] ~= '' then
     floor = nil
   end
   if not floor or #floor ~= 16 then
-    -- The key is damaged, or cannot be read. No token is above this floor, so only grants fail.
+    -- The key is damaged or unreadable. Use a floor that no token can exceed, so that grants fail
+    -- while the other operations keep working.
     floor, high_mark, client_time = MAX_FLOOR, MAX_FLOOR, nil
   end
-  -- A timer has more time left than it began with if the node's clock was set back.
+  -- More than TIMER_TTL is left if the node's clock was set back, which also counts as run out.
   local has_run_out = type(left) ~= 'number' or left < 0 or left > TIMER_TTL
   if has_run_out then
     floor = high_mark
   end
   if client_time and (has_run_out or high_mark < client_time) then
     local raised = high_mark < client_time and client_time or high_mark
-    -- NOTE: the timer may start only after the floor is written. A full node rejects that write.
+    -- NOTE: restart the timer only after storing the floor, because a full node rejects that write.
     if try('SET', floor_key, floor .. ' ' .. raised).ok then
       high_mark = raised
       if has_run_out then
@@ -97,25 +154,27 @@ if ARGV[2] ~= '' then
   end
 end
 
--- Free locks --------------------------------------------------------------------------------------
+-- The fast path -----------------------------------------------------------------------------------
 
--- The terms that were given last. The two times are nil unless they belong to a usual acquire.
--- `usual_life` is the life of its counter.
+-- The parameters of the latest `t` request. If they describe an acquire that the fast path can run,
+-- the other two are the ttls for its lock key and its counter, and otherwise nil.
 local last_params, fast_lock_ttl, fast_counter_ttl
 
--- Runs the usual requests: an acquire of one key with one token, and its release. Begins with the
--- request at KEYS[first] and ARGV[word], and adds to `replies` what `acquire` and `release` would.
--- Stops at any other request or outcome, with its keys as they were. Returns the place of that
--- request's keys, the place of its value, and its terms. The terms are nil if no request is left.
+-- Runs the two most common requests, with the same replies as `acquire` and `release`: acquiring
+-- one key with one token, and releasing one key. Starts at KEYS[first] and ARGV[arg_index].
 --
--- A usual proposal is above `lowest`, the floor. If counters are to be short, they live `extra`
--- longer than their locks, and a usual proposal is not above `highest`, the high-water mark. These
--- are arguments, because each outer variable of a function costs every call an allocation.
+-- When it meets a request or an outcome that it cannot handle, it restores that request's keys and
+-- leaves the request to the general path. It then returns the index of the request's first key, the
+-- index of its value, and its parameters. The parameters are nil once all requests have run.
+--
+-- It handles only proposals above `floor_token`. If the call uses short counters, `counter_margin`
+-- is set, and the proposal must not exceed `max_short_token`, the high-water mark. These three are
+-- passed as arguments, because every upvalue costs an allocation each time the script runs.
 local function run_fast_path(first, arg_index, floor_token, max_short_token, counter_margin)
-  -- The letters `t`, `r` and `q` of the plan, and the terms that `r` and `q` stand for.
+  -- The bytes of the codes `t`, `r` and `q`, and the parameters that `r` and `q` stand for.
   local NEW_PARAMS, RELEASE, QUIET = 116, 114, 113
   local RELEASE_PARAMS, QUIET_PARAMS = 'release 1 0 0 0 1', 'release 1 0 0 0 0'
-  -- The node finds a function's own variables fastest.
+  -- Locals are faster to access than globals and upvalues.
   local keys, args, run, byte, number = KEYS, ARGV, try, string.byte, replies[1]
   local request_codes = args[1]
   local code = byte(request_codes, number + 1)
@@ -150,7 +209,8 @@ local function run_fast_path(first, arg_index, floor_token, max_short_token, cou
         local stored = run('SET', counter, proposal, 'PX', fast_counter_ttl, 'GET')
         if stored and not is_next_token(proposal, stored) then
           if type(stored) == 'string' then
-            -- Restore it as a long counter, because it may be above the mark.
+            -- Restore the old token as a long counter, because it may be above the high-water mark.
+            -- The pattern extracts `remember`.
             run('SET', counter, stored, 'PX', last_params:match('(%d+) %d$'))
           end
           run('DEL', key)
@@ -174,7 +234,8 @@ local function run_fast_path(first, arg_index, floor_token, max_short_token, cou
   return first, arg_index, release_params or code and last_params
 end
 
--- Most calls end here. Creating the functions below costs a node more than a free lock does.
+-- Most calls end here, which saves creating the functions of the general path below. Creating them
+-- costs the node more than granting a free lock does.
 local next_key, next_arg, next_params =
   run_fast_path(1, 3, floor, high_mark, client_time and COUNTER_MARGIN)
 if not next_params then
@@ -183,7 +244,7 @@ end
 
 -- Helpers -----------------------------------------------------------------------------------------
 
--- Runs a command. If the node rejects it, fails with a text that names the command and the key.
+-- Runs a command. If the node rejects it, raises an error that names the command and the key.
 local function call(command, key, ...)
   local response = try(command, key, ...)
   if type(response) == 'table' and response.err then
@@ -192,8 +253,8 @@ local function call(command, key, ...)
   return response
 end
 
--- Returns the value of a lock key, or false if it is free. Returns true if the key has another
--- type: it then belongs to another client.
+-- Returns the value of a lock key, or false if it is free. Returns true if the key is not a string,
+-- which means that it belongs to another client.
 local function holder(key)
   local value = try('GET', key)
   if type(value) ~= 'table' then
@@ -202,15 +263,15 @@ local function holder(key)
   return value.err:find('WRONGTYPE', 1, true) ~= nil or call('GET', key)
 end
 
--- Publishes the release of a key. Returns the number of subscribers. A user without permission for
--- the channel may still release.
+-- Publishes the release of a key, and returns the number of subscribers. Errors are ignored, so
+-- that a user without permission for the channel can still release.
 local function publish(key, value)
   local listeners = try('PUBLISH', CHANNEL_PREFIX .. key, value)
   return type(listeners) == 'number' and listeners or 0
 end
 
--- Returns the number in a counter plus `span`. Fails if that is no token: Lua counts in doubles,
--- which are exact below 2^53.
+-- Returns `stored` plus `span`. Raises an error that names `counter` unless `stored` is a
+-- non-negative integer and the sum is below 2^53, the limit up to which Lua's doubles are exact.
 local function checked_token(counter, stored, span)
   local number = tonumber(stored)
   if not number or number < 0 or number % 1 ~= 0 or number + span >= 2 ^ 53 then
@@ -219,23 +280,26 @@ local function checked_token(counter, stored, span)
   return number + span
 end
 
--- Returns `proposal`, or `span` above the floor if that is more.
+-- Returns `proposal` or the floor plus `span`, whichever is larger.
 local function above_floor(proposal, span)
   if floor == MAX_FLOOR then
-    -- Report why the key cannot be read, if that is the cause.
+    -- If the floor's key was unreadable, read it again to raise the node's own error.
     call('GET', floor_key)
   end
   local least = checked_token(floor_key, floor, span)
   return least > tonumber(proposal) and string.format('%.0f', least) or proposal
 end
 
--- Returns the life of a counter that holds `token`, beside a lock key with `lock_life` left.
+-- Returns the ttl, short or long, for a counter that holds `token` and whose lock key has
+-- `lock_ttl` left. May raise the high-water mark so that the counter can be short.
 local function choose_counter_ttl(params, token, lock_ttl)
   local number = client_time and tonumber(token)
   if not number then
     return params.remember
   end
-  -- NOTE: the second must not count from the mark, or tokens that are ahead could lift it in steps.
+  -- Raise the high-water mark to a token that is less than a second ahead of the client's time or
+  -- the floor. NOTE: do not measure that second from the high-water mark itself, or a series of
+  -- tokens that are ahead could push it up step by step.
   if number > tonumber(high_mark) and number < math.max(client_time, floor) + 1000000 then
     local raised = string.format('%016.0f', number)
     if try('SET', floor_key, floor .. ' ' .. raised).ok then
@@ -248,13 +312,14 @@ end
 
 -- Exclusive leases --------------------------------------------------------------------------------
 
--- Raises the counters to one number: at least `proposal`, and at least `span` above the floor and
--- each of them. Returns this number.
+-- Sets all counters of a request to the same token, and returns it. That token is at least
+-- `proposal`, and at least `span` above both the floor and every old counter.
 local function reserve(first, last, params, proposal)
   local top = above_floor(proposal, tonumber(params.span))
   local counter_ttl = choose_counter_ttl(params, top, params.ttl)
   for i = first + params.count, last + params.count do
-    -- One command is enough if the proposal is above the counter, which is the usual case.
+    -- Write first and check afterwards. The proposal is usually above the counter, so this takes
+    -- only one command.
     local stored = call('SET', KEYS[i], top, 'PX', counter_ttl, 'GET')
     if stored and (params.span ~= '1' or not is_next_token(top, stored)) then
       local is_token, needed = pcall(checked_token, KEYS[i], stored, tonumber(params.span))
@@ -273,9 +338,9 @@ local function reserve(first, last, params, proposal)
   return top
 end
 
--- Sets every key to the value, or none of them, and reserves `span` tokens that no other client
--- gets. Returns 1 if the largest of them is `proposal`, else the largest as a string. If a key is
--- held, returns its value and its remaining time (-1: it never expires).
+-- Sets all lock keys to `value`, or none of them, and reserves `span` tokens that no other client
+-- gets. Returns 1 if the largest of these tokens is `proposal`, and otherwise that token as a
+-- string. If a key is already held, returns its value and its ttl (-1 if it never expires).
 local function acquire(first, last, params, value, proposal)
   for i = first, last do
     if not call('SET', KEYS[i], value, 'NX', 'PX', params.ttl) then
@@ -295,8 +360,8 @@ local function acquire(first, last, params, value, proposal)
   return top == proposal and 1 or top
 end
 
--- Deletes every key that holds the value, and publishes the value if `notify` is set.
--- Returns the largest number of subscribers plus 1, or 0 if a key did not hold the value.
+-- Deletes every lock key that holds `value`, and publishes the value if `notify` is set. Returns 1
+-- plus the largest number of subscribers that any key had, or 0 if a key did not hold the value.
 local function release(first, last, params, value)
   local listeners, has_all = 0, true
   for i = first, last do
@@ -313,7 +378,8 @@ local function release(first, last, params, value)
   return has_all and listeners + 1 or 0
 end
 
--- Extends every key to at least `ttl` from now, if all of them hold the value. Returns 1, else 0.
+-- If all lock keys hold `value`, extends them to at least `ttl` from now, keeps their counters
+-- alive, and returns 1. Otherwise returns 0.
 local function extend(first, last, params, value, token)
   for i = first, last do
     if holder(KEYS[i]) ~= value then
@@ -321,10 +387,11 @@ local function extend(first, last, params, value, token)
     end
   end
   for i = first, last do
-    -- A renewal with a shorter ttl must not cut a longer lease.
+    -- A renewal with a shorter ttl must not shorten the lease.
     local left = call('PTTL', KEYS[i])
     if left < 0 and params.ttl == '0' then
-      -- A `ttl` of 0 only checks the key. PEXPIRE would delete it if an operator has run PERSIST.
+      -- An operator has run PERSIST on the key. A `ttl` of 0 is only meant to check the lease, so
+      -- skip PEXPIRE, which would delete the key.
       left = params.remember
     elseif left < tonumber(params.ttl) then
       call('PEXPIRE', KEYS[i], params.ttl)
@@ -341,10 +408,11 @@ local function extend(first, last, params, value, token)
   return 1
 end
 
--- Returns the operations that few calls need. Every call creates the functions of this file anew,
--- so these are only created on demand.
+-- Returns the operations that few calls need. Lua creates every function again each time the script
+-- runs, so these are wrapped in order to create them only on demand.
 local function rare_operations()
-  -- Raises every counter to at least the token. Token 0 belongs to no lease, and needs no counter.
+  -- Raises every counter to at least `token`. Token 0 is for keys that belong to no lease, such as
+  -- waiting-writer keys, and needs no counter.
   local function record(first, last, params, token)
     if token == '0' then
       return
@@ -361,10 +429,11 @@ local function rare_operations()
     end
   end
 
-  -- Records the token, if every key holds the value. Returns 1, else 0.
+  -- Stores the token that the client chose from all nodes' grants. Returns 1, or 0 and changes
+  -- nothing unless every lock key holds `value`.
   local function raise(first, last, params, value, token)
     for i = first, last do
-      -- Otherwise a client whose lease is over could record the token of the next holder.
+      -- Without this check, a client whose lease has ended could record the next holder's token.
       if holder(KEYS[i]) ~= value then
         return 0
       end
@@ -373,8 +442,8 @@ local function rare_operations()
     return 1
   end
 
-  -- Sets the keys that the node lacks, and records the token. Returns 1, or 0 and changes nothing
-  -- if a key holds another value.
+  -- Restores a lease on a node that lacks it, by recording its token and setting the missing lock
+  -- keys. Returns 1, or 0 and changes nothing if a key holds another value.
   local function heal(first, last, params, value, token)
     for i = first, last do
       local found = holder(KEYS[i])
@@ -389,8 +458,8 @@ local function rare_operations()
     return 1
   end
 
-  -- Lets every key that holds the value expire after `ttl`, unless it expires sooner.
-  -- Returns 1, or 0 if a key did not hold the value.
+  -- Lowers the ttl of every lock key that holds `value` to `ttl`, unless it expires sooner or
+  -- never. Returns 1, or 0 if a key did not hold the value.
   local function shorten(first, last, params, value)
     local has_all = true
     for i = first, last do
@@ -403,7 +472,7 @@ local function rare_operations()
     return has_all and 1 or 0
   end
 
-  -- Returns the value and the remaining time of every key. The value of a free key is false.
+  -- Returns a flat array of each key's value and ttl. The value of a free key is false.
   local function inspect(first, last)
     local states = {}
     for i = first, last do
@@ -413,8 +482,9 @@ local function rare_operations()
     return states
   end
 
-  -- Stores a client's longest lease time for `ttl`, unless the key has a longer one or the time is
-  -- 0. Returns the time that was there before, or 0. A node that takes no writes still responds.
+  -- Stores `max_ttl`, the longest lease that a client uses, in a key that expires after `ttl`.
+  -- Skips the write if `max_ttl` is 0 or the key holds a larger number. Returns the previous
+  -- number, or 0. Errors are ignored, so that a node that rejects writes still responds.
   local function record_max_ttl(first, _, params, max_ttl)
     local stored = tonumber(try('GET', KEYS[first])) or 0
     if max_ttl ~= '0' and stored <= tonumber(max_ttl) then
@@ -435,24 +505,29 @@ end
 
 -- Shared leases -----------------------------------------------------------------------------------
 
--- Returns the operations of readers. Their replies are those of the same operations of a writer.
+-- Returns the operations for readers, who can hold a lock together. `join`, `renew`, `rejoin` and
+-- `leave` reply like a writer's `acquire`, `extend`, `heal` and `release`.
 --
--- The lock key of a shared lock is a plain string, so `SET NX` by any other client is rejected. The
--- key lives as long as its longest reader. It lists the value of each reader, and how long before
--- the key this reader ends:
+-- A shared lock's key is still a plain string, so any other client's `SET NX` fails. The key
+-- expires with its longest-lived reader. After a header, it has two lines for each reader: its
+-- value, and its expiry offset. This reader expires 1500 ms before the key does:
 --
 --   redlock:shared
 --   10.0.0.7:4711:kZ3...
 --   1500
 local function reader_operations()
   local SHARED = 'redlock:shared'
-  -- Every operation rewrites the list while the node serves no other client, so it has a limit.
-  -- NOTE: `protocol/resource.rs` has the same two values.
+  -- The list is limited because every operation rewrites it, and the node serves no other client in
+  -- the meantime. NOTE: `protocol/resource.rs` has the same two values.
   local MAX_READERS, FULL = 256, 'redlock:shared:full'
 
-  -- Reads a lock key. Returns nil if the key holds anything but a list of readers. Otherwise `own`
-  -- is the remaining time of the reader with `value`, or 0 if it is not listed. `values` and
-  -- `rests` are the other readers and their remaining times. `left` is the key's remaining time.
+  -- Parses a lock key, and drops the readers that have expired. Returns nil if the key holds
+  -- anything but a list of readers, and otherwise a table with these fields:
+  --
+  --   left         the key's ttl, or 0 if it is free
+  --   own          the ttl of the reader with `value`, or 0 if it is not listed
+  --   values       the values of the other readers
+  --   reader_ttls  their ttls
   local function read(key, value)
     local values, reader_ttls, text = {}, {}, holder(key)
     local lock = { own = 0, left = 0, values = values, reader_ttls = reader_ttls }
@@ -463,7 +538,8 @@ local function reader_operations()
     end
     local left, length, count = call('PTTL', key), #SHARED, 0
     if left < 0 then
-      -- After PERSIST, the readers' times are unknown. A new reader must not drop them as expired.
+      -- After PERSIST, the readers' ttls are unknown. Treat the key as another client's, so that a
+      -- new reader does not drop them as expired.
       return nil
     end
     lock.left = left
@@ -480,8 +556,8 @@ local function reader_operations()
     return length == #text and lock or nil
   end
 
-  -- Writes a lock key: the other readers of `lock`, and the one with `value` for the time `own`,
-  -- unless that is 0. Deletes the key and returns false if no reader is left.
+  -- Writes the other readers in `lock` back to the key, and adds the reader with `value` unless its
+  -- ttl, `own`, is 0. If no reader is left, deletes the key and returns false.
   local function write(key, lock, value, own)
     local values, reader_ttls = lock.values, lock.reader_ttls
     if own > 0 then
@@ -504,8 +580,8 @@ local function reader_operations()
     return true
   end
 
-  -- Lists the reader in all `locks` for at least `ttl`. Raises the counters to one number: at least
-  -- `token`, and at least `span` above each of them. Returns this number.
+  -- Lists the reader in all `locks` for at least `ttl`. Also sets all counters to the same token,
+  -- and returns it. That token is at least `token`, and at least `span` above every old counter.
   local function store_reader(first, last, params, locks, value, token)
     local top = tonumber(token)
     for i = first + params.count, last + params.count do
@@ -521,8 +597,9 @@ local function reader_operations()
     return top
   end
 
-  -- Adds a reader, with a new token. New readers wait behind the mark of a waiting writer, and
-  -- while the list is full.
+  -- Adds a reader with a new token. A writer that is waiting for the lock keeps new readers out by
+  -- setting the waiting-writer key, and the reply then has that key's value and ttl. A full list
+  -- keeps them out too, and is reported as the holder FULL.
   local function join(first, last, params, value, proposal)
     local locks = {}
     for i = first, last do
@@ -540,7 +617,8 @@ local function reader_operations()
     return top == proposal and 1 or top
   end
 
-  -- Keeps a reader for at least `ttl`, if `admits` is true of every lock key.
+  -- Lists the reader for at least `ttl` and returns 1, provided that every lock key can be parsed
+  -- and passes `is_allowed`. Otherwise returns 0.
   local function keep_reader(is_allowed, first, last, params, value, token)
     local locks = {}
     for i = first, last do
@@ -549,29 +627,30 @@ local function reader_operations()
         return 0
       end
     end
-    -- The first write, which a full node accepts.
+    -- Start with PEXPIRE, so that a full node accepts the SET that follows.
     call('PEXPIRE', KEYS[first + params.count], params.remember)
     store_reader(first, last, params, locks, value, token)
     return 1
   end
 
-  -- Extends a reader that every key lists.
+  -- Extends a reader's lease, if every lock key still lists the reader.
   local function renew(...)
     return keep_reader(function(lock) return lock.own > 0 end, ...)
   end
 
-  -- Gives a reader its place back, unless a writer has a key.
+  -- Restores a reader on a node that lacks it, unless a writer holds one of the lock keys.
   local function rejoin(...)
     return keep_reader(function() return true end, ...)
   end
 
-  -- Lets a reader stay for at most `ttl`. The last reader that leaves publishes the release.
+  -- Shortens a reader's lease to at most `ttl`, so a `ttl` of 0 removes the reader. If `notify` is
+  -- set, removing the last reader publishes the release.
   local function leave(first, last, params, value)
     local listeners, has_all = 0, true
     for i = first, last do
       local lock = read(KEYS[i], value)
       if lock and lock.own > 0 then
-        -- The first write, which a full node accepts.
+        -- Start with PEXPIRE, so that a full node accepts the SET that follows.
         call('PEXPIRE', KEYS[i], lock.left)
         local own = math.min(lock.own, tonumber(params.ttl))
         local is_held = write(KEYS[i], lock, value, own)
@@ -590,8 +669,12 @@ end
 
 -- The requests ------------------------------------------------------------------------------------
 
--- Returns the function of an operation, its keys for each lock key (1: the lock key, 2: also the
--- counter, 3: also the mark), and its words after the terms (1: the value, 2: also the token).
+-- Returns three things about an operation:
+--
+--   its function
+--   its KEYS per lock key          1: the lock key, 2: also its counter,
+--                                  3: also its waiting-writer key
+--   its ARGV after the parameters  0: none, 1: the value, 2: also the token
 local function operation(name)
   if name == 'acquire' then
     return acquire, 2, 2
@@ -610,9 +693,12 @@ local function operation(name)
   elseif name == 'join' then
     return reader_operations()[name], 3, 2
   end
+  -- `renew` and `rejoin`.
   return reader_operations()[name], 2, 2
 end
 
+-- Run the request at which the fast path stopped, and then resume the fast path. Requests with the
+-- same parameters parse them only once.
 local parsed = {}
 while next_params do
   local params = parsed[next_params]

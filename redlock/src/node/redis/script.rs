@@ -38,7 +38,7 @@ pub(super) fn eval_load_command() -> Cmd {
         .arg(MINIFIED_SOURCE.as_str())
         .arg(1)
         .arg(MAX_TTL_KEY);
-    // An empty plan, and no floor.
+    // No request codes, and no floor.
     command.arg("").arg("");
     command
 }

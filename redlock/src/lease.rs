@@ -404,8 +404,8 @@ impl Lease {
 
     /// Records that this lease's guard is gone. Returns `false` if other readers in this process
     /// still need the claim.
-    pub(crate) fn leave_claim_and_check_if_last(&self) -> bool {
-        self.inner.grant.holders.leave_and_check_if_last(self)
+    pub(crate) fn leave_claim(&self) -> bool {
+        self.inner.grant.holders.leave(self)
     }
 
     /// When the client first asked for the claim. This stays the same across hand-overs.

@@ -147,7 +147,7 @@ impl HoldExpiry {
     async fn unlock(&self, holds: Vec<Hold>, pass: &mut PassProgress) {
         let mut jobs = expiry_jobs(holds);
         for job in jobs.extract_if(.., |job| uses_failed_records(&pass.failed_records, job)) {
-            add_holds_to_total_and_metric(&mut pass.report.failed, &job, "failed");
+            count_swept_holds(&mut pass.report.failed, &job, "failed");
         }
         let at_once = self.repository.store().max_write_connections() / WRITE_CONNECTION_DIVISOR;
         let mut transactions = stream::iter(group_by_record(jobs))
@@ -209,21 +209,21 @@ impl PassProgress {
         let changed = [Code::HoldChanged, Code::HoldNotFound, Code::RequestConflict];
         match result.map_err(JobError::into_repository_error) {
             Ok(answer) if !answer.replayed => {
-                add_holds_to_total_and_metric(&mut self.report.expired, job, "expired");
+                count_swept_holds(&mut self.report.expired, job, "expired");
             }
             Err(error) if !changed.contains(&error.code()) => {
-                add_holds_to_total_and_metric(&mut self.report.failed, job, "failed");
+                count_swept_holds(&mut self.report.failed, job, "failed");
                 if self.failed_records.insert(job.keys.clone()) {
                     tracing::debug!(error = %chain(&error), keys = ?job.keys, "cannot unlock expired holds");
                 }
                 self.error.get_or_insert(error);
             }
-            _ => add_holds_to_total_and_metric(&mut self.report.changed, job, "changed"),
+            _ => count_swept_holds(&mut self.report.changed, job, "changed"),
         }
     }
 }
 
-fn add_holds_to_total_and_metric(total: &mut u64, job: &Job, outcome: &'static str) {
+fn count_swept_holds(total: &mut u64, job: &Job, outcome: &'static str) {
     let holds = job.request.changes.len() as u64;
     *total += holds;
     counter!("stock_swept_holds_total", "outcome" => outcome).increment(holds);

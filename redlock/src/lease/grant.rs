@@ -82,8 +82,7 @@ impl ClaimHolders {
     }
 
     /// Removes the guard of `lease` from the count, and returns whether it was the last one.
-    pub(super) fn leave_and_check_if_last(&self, lease: &Lease) -> bool {
-        self.readers()
-            .is_none_or(|readers| readers.leave_and_check_if_last(lease))
+    pub(super) fn leave(&self, lease: &Lease) -> bool {
+        self.readers().is_none_or(|readers| readers.leave(lease))
     }
 }

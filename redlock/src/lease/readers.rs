@@ -67,7 +67,8 @@ impl Readers {
         self.state.lock().leases.insert(lease.inner.id, inner);
     }
 
-    pub(super) fn leave_and_check_if_last(&self, lease: &Lease) -> bool {
+    /// Removes the guard of `lease`, and returns whether it was the last one.
+    pub(super) fn leave(&self, lease: &Lease) -> bool {
         let mut state = self.state.lock();
         state.leases.remove(&lease.inner.id);
         state.guards -= 1;

@@ -209,16 +209,14 @@ impl<'a> AttemptContext<'a> {
             round,
             has_won: false,
         };
-        let lease = attempt.await_quorum_and_build_lease(plan).await?;
+        let lease = attempt.await_lease(plan).await?;
         Ok(Guard::new(shared, lease))
     }
 }
 
 impl Attempt<'_> {
-    async fn await_quorum_and_build_lease(
-        &mut self,
-        plan: AttemptPlan,
-    ) -> Result<Lease, AttemptFailure> {
+    /// Waits for a quorum to grant the lock and record its token, and returns the lease.
+    async fn await_lease(&mut self, plan: AttemptPlan) -> Result<Lease, AttemptFailure> {
         let AttemptContext {
             shared, options, ..
         } = self.acquisition;
@@ -288,7 +286,7 @@ impl Attempt<'_> {
             }));
         };
         self.has_won = true;
-        shared.remember_token_if_ahead_of_clock(self.claim.keys(), top);
+        shared.remember_token(self.claim.keys(), top);
         let token = top.saturating_sub(u64::from(plan.tokens - 1));
         tracing::debug!(?validity, %token, "acquired");
         let range = TokenRange::new(top, now, plan.is_contended);

@@ -136,7 +136,7 @@ impl Guard {
             // End the lease without waiting, because without the background thread there is no
             // connection to wait for.
             Err(_) => self
-                .end_lease_and_release_if_unneeded(ReleaseMode::Normal)
+                .end_lease(ReleaseMode::Normal)
                 .map(drop)
                 .map_err(ReleaseError::Expired),
         }
@@ -146,7 +146,7 @@ impl Guard {
     /// its job never started.
     #[doc(hidden)]
     pub fn abandon(mut self) {
-        let _ = self.end_lease_and_release_if_unneeded(ReleaseMode::Abandoned);
+        let _ = self.end_lease(ReleaseMode::Abandoned);
     }
 
     async fn release_in_runtime(mut self) -> Result<(), ReleaseError> {
@@ -157,7 +157,7 @@ impl Guard {
         }
         let verifying = self.lease.start_claim_check_if_needed();
         let releasing = self
-            .end_lease_and_release_if_unneeded(ReleaseMode::Normal)
+            .end_lease(ReleaseMode::Normal)
             .map_err(ReleaseError::Expired)?;
         let Some(round) = releasing.or(verifying) else {
             return Ok(());
@@ -179,15 +179,12 @@ impl Guard {
     /// Ends the lease, handing it over to the next waiting task if possible. Otherwise sends a
     /// release to every node and returns that round. If the lease had already been lost, returns
     /// the reason as the error.
-    fn end_lease_and_release_if_unneeded(
-        &mut self,
-        mode: ReleaseMode,
-    ) -> Result<Option<Arc<Round>>, LossReason> {
+    fn end_lease(&mut self, mode: ReleaseMode) -> Result<Option<Arc<Round>>, LossReason> {
         self.is_released = true;
         let Self { shared, lease, .. } = &*self;
         let now = shared.nodes.clock.now();
         let released = lease.release(now);
-        let was_last_holder = lease.leave_claim_and_check_if_last();
+        let was_last_holder = lease.leave_claim();
         if !was_last_holder {
             return released.map(|()| None);
         }
@@ -266,10 +263,10 @@ impl Drop for Guard {
             // Wait on a channel instead of `block_on`, which panics if the guard is in a
             // `thread_local!` and its thread is ending.
             let (decided, decision) = mpsc::channel();
-            let _ = self.end_lease_and_release_if_unneeded(ReleaseMode::Awaited(decided));
+            let _ = self.end_lease(ReleaseMode::Awaited(decided));
             let _ = decision.recv_timeout(self.shared.nodes.slowest_node_timeout());
         } else {
-            let _ = self.end_lease_and_release_if_unneeded(ReleaseMode::Normal);
+            let _ = self.end_lease(ReleaseMode::Normal);
         }
     }
 }

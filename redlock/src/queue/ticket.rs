@@ -91,7 +91,7 @@ impl Waiter {
 }
 
 /// A task's place in one queue. The owner must call
-/// [`leave_and_take_handed_over_lease`](Self::leave_and_take_handed_over_lease) when it stops
+/// [`leave`](Self::leave) when it stops
 /// waiting.
 pub(super) struct Ticket<'a> {
     queue: &'a Arc<WaitQueue>,
@@ -388,7 +388,7 @@ impl<'a> Ticket<'a> {
     /// Leaves the queue. If a lease was handed over at the same moment, returns it, and the caller
     /// must end it.
     #[must_use = "a lease that was handed over must be ended"]
-    pub(super) fn leave_and_take_handed_over_lease(&self) -> Option<Lease> {
+    pub(super) fn leave(&self) -> Option<Lease> {
         let now = self.now();
         let next = self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.as_mut()?;

@@ -171,10 +171,7 @@ impl<'a> Tickets<'a> {
             self.tickets[number].set_expected_state(ExpectedLockState::Free);
             self.tickets[number].wake_first_unless_held_locally();
         }
-        self.tickets
-            .iter()
-            .filter_map(Ticket::leave_and_take_handed_over_lease)
-            .collect()
+        self.tickets.iter().filter_map(Ticket::leave).collect()
     }
 
     /// Takes the lease that another task has handed over to this task. Also returns the number of

@@ -48,7 +48,7 @@ pub(super) async fn run(
         if started.elapsed() > STABLE_SESSION_THRESHOLD {
             failures = ReconnectBackoff::default();
         }
-        tokio::time::sleep(failures.note_failure_and_next_delay(&info, &error)).await;
+        tokio::time::sleep(failures.record_failure(&info, &error)).await;
     }
 }
 

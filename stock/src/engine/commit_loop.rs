@@ -352,7 +352,7 @@ impl CommitLoop {
 
     /// Applies the result of a lease request to the jobs that are waiting for that lease.
     fn handle_lease_response(&mut self, (key, response): KeyedLeaseResponse) {
-        match self.leases.store_grant_or_return_response(key, response) {
+        match self.leases.record_response(key, response) {
             // Another instance of this service holds the record's lease. Let the jobs run without
             // it, because the database's row locks keep instances apart. Jobs that arrived after
             // `asked_at` must ask again: a program outside this service may have taken the lease

@@ -80,7 +80,7 @@ impl LeaseKeeper {
 
     /// Notes the result of a lease request in the table. Returns the response unless the lease was
     /// granted.
-    pub(super) fn store_grant_or_return_response(
+    pub(super) fn record_response(
         &mut self,
         key: StockKey,
         response: LeaseResponse,

@@ -173,7 +173,7 @@ pub(crate) struct ReconnectBackoff {
 impl ReconnectBackoff {
     /// Logs each cause once. Returns how long to wait before the next attempt, so that a server
     /// that rejects its clients is not flooded with login attempts.
-    pub(crate) fn note_failure_and_next_delay(
+    pub(crate) fn record_failure(
         &mut self,
         redis: &ConnectionInfo,
         error: &RedisError,
@@ -201,7 +201,7 @@ mod tests {
         );
         let redis = "redis://redis".into_connection_info().unwrap();
         let pauses: Vec<_> = (0..20)
-            .map(|_| failures.note_failure_and_next_delay(&redis, &error))
+            .map(|_| failures.record_failure(&redis, &error))
             .collect();
         assert!(pauses[0] < Duration::from_millis(101), "{pauses:?}");
         assert!(

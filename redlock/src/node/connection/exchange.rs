@@ -158,7 +158,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     /// Closes the connection. Returns the requests that will get no response, oldest first.
     pub(super) fn into_requests(mut self) -> Vec<PendingRequest> {
         let mut requests = self.postponed.into_requests();
-        requests.extend(self.replay.finish_and_take_requests());
+        requests.extend(self.replay.finish());
         requests.extend(self.in_flight.into_requests());
         requests.extend(self.lanes.into_requests());
         requests
@@ -349,7 +349,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     async fn reload_script(&mut self) -> Result<(), NodeError> {
         self.replay.count_reload()?;
         self.handshake().await?;
-        self.inbox.put_back(self.replay.finish_and_take_requests());
+        self.inbox.put_back(self.replay.finish());
         Ok(())
     }
 

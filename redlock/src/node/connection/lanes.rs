@@ -21,10 +21,7 @@ pub(super) struct Lanes {
 
 impl Lanes {
     /// Adds `pending` to the end of its lane. Returns the lane if it has no call in flight.
-    pub(super) fn enqueue_and_return_lane_if_idle(
-        &mut self,
-        pending: PendingRequest,
-    ) -> Option<Lane> {
+    pub(super) fn enqueue(&mut self, pending: PendingRequest) -> Option<Lane> {
         let key = pending.request.lock_keys().first();
         let tag = key.map_or("", |key| hash_tag(key).unwrap_or(key));
         if let Some(waiting) = self.busy.get_mut(tag) {

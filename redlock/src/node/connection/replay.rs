@@ -72,7 +72,7 @@ impl Replay {
     }
 
     /// Ends the replay, and returns its requests.
-    pub(super) fn finish_and_take_requests(&mut self) -> Vec<PendingRequest> {
+    pub(super) fn finish(&mut self) -> Vec<PendingRequest> {
         match std::mem::take(&mut self.script) {
             ScriptState::Loaded => Vec::new(),
             ScriptState::Missing(again) => again,

@@ -94,8 +94,8 @@ impl ClusterUrl {
 pub(super) fn parse(url: &str) -> Result<ServerUrl, ConfigError> {
     let info = parse_connection_info(url)
         .map_err(|reason| invalid_url(url, suggest_supported_form(url).unwrap_or(reason)))?;
-    let warning = parameters::check_for_conflicts_and_ignored(url, &info)
-        .map_err(|reason| invalid_url(url, reason))?;
+    let warning =
+        parameters::check_parameters(url, &info).map_err(|reason| invalid_url(url, reason))?;
     // Further URLs can hide in the value of a parameter that is ignored.
     let unused = has_several_urls(url)
         .then(|| format!("only the first URL is used; {MISSING_COMMA_MESSAGE}"));

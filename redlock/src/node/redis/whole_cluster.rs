@@ -173,10 +173,11 @@ impl Router {
             return attempt;
         }
         // Box this rare case, so that it does not enlarge the future of every call.
-        Box::pin(self.reload_slots_and_retry_if_moved(slot, command, first, attempt)).await
+        Box::pin(self.reroute(slot, command, first, attempt)).await
     }
 
-    async fn reload_slots_and_retry_if_moved(
+    /// Reloads the slots after a failed `attempt`, and sends `command` again if its slot has moved.
+    async fn reroute(
         &self,
         slot: u16,
         command: &Cmd,

@@ -208,20 +208,21 @@ impl Server {
 
     /// How many keys are held now.
     pub(super) fn count_held(&mut self) -> usize {
-        self.expire_keys_and_return_now();
+        self.expire_keys();
         self.keys.len()
     }
 
     /// Returns the keys with `prefix` that are held now, and have a counter.
     pub(super) fn held_keys(&mut self, prefix: &str) -> Vec<String> {
-        let now = self.expire_keys_and_return_now();
+        let now = self.expire_keys();
         self.counters.start_call(now, None);
         let keys = self.keys.keys().filter(|key| key.starts_with(prefix));
         let counted = keys.filter(|key| self.counters.get(&counter_key(key)).is_some());
         counted.cloned().collect()
     }
 
-    fn expire_keys_and_return_now(&mut self) -> Duration {
+    /// Removes the keys that have expired, and returns the server's current time.
+    fn expire_keys(&mut self) -> Duration {
         let now = self.clock.now();
         let before = self.keys.len();
         self.keys.retain(|_, (_, expires)| *expires > now);
@@ -261,7 +262,7 @@ impl Server {
 
     /// Applies the `request` of `caller`.
     pub(super) fn apply(&mut self, caller: Caller, request: &Request) -> Result<Reply, NodeError> {
-        let (now, own) = (self.expire_keys_and_return_now(), caller.handle);
+        let (now, own) = (self.expire_keys(), caller.handle);
         if request.uses_counters() {
             self.counters.start_call(now, caller.time);
         }

@@ -79,17 +79,11 @@ impl Buyer {
             line: Line::new(item.sku.as_str(), units).limit(MAX_UNITS_PER_CUSTOMER),
         };
         item.tally().in_doubt += units;
-        let Some(lock) = self
-            .send_until_answered_or_sale_ends(&order, OrderStep::Lock)
-            .await
-        else {
+        let Some(lock) = self.send_with_retries(&order, OrderStep::Lock).await else {
             return;
         };
         match lock {
-            Ok(_) => match self
-                .send_until_answered_or_sale_ends(&order, OrderStep::Pay)
-                .await
-            {
+            Ok(_) => match self.send_with_retries(&order, OrderStep::Pay).await {
                 Some(Ok(_)) => item.tally().count_paid_order(units, bot),
                 Some(Err(_)) => item.tally().rejected_payments += 1,
                 None => return,
@@ -106,7 +100,7 @@ impl Buyer {
     }
 
     /// Retries a request until it is applied or rejected. `None` if the sale ends first.
-    async fn send_until_answered_or_sale_ends(
+    async fn send_with_retries(
         &self,
         order: &Order,
         step: OrderStep,

@@ -27,7 +27,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         for pending in ready {
             match pending.request {
                 Request::Info { .. } => self.send_call(vec![pending]),
-                _ => idle.extend(self.lanes.enqueue_and_return_lane_if_idle(pending)),
+                _ => idle.extend(self.lanes.enqueue(pending)),
             }
         }
         for lane in idle {

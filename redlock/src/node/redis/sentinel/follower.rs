@@ -68,8 +68,7 @@ impl VoteTracker {
                     }
                     _ = timeout(TIME_CHECK_INTERVAL, reports.changed()) => {}
                 }
-                follower
-                    .update_and_check_majority(&reports.borrow_and_update(), Clock::System.now());
+                follower.update_status(&reports.borrow_and_update(), Clock::System.now());
                 if *sender.borrow() != follower.status {
                     sender.send_replace(follower.status.clone());
                 }
@@ -96,13 +95,13 @@ impl VoteTracker {
             replicas,
             replica_query: None,
         };
-        let has_majority = follower.update_and_check_majority(reports, now);
+        let has_majority = follower.update_status(reports, now);
         follower.awaits_agreement = !has_majority;
         follower
     }
 
     /// Updates the status and the warnings. Returns whether a majority names the server.
-    fn update_and_check_majority(&mut self, reports: &[Report], now: Moment) -> bool {
+    fn update_status(&mut self, reports: &[Report], now: Moment) -> bool {
         let Self { choice, status, .. } = self;
         let tally = Tally::new(reports, |vote| vote.asked_at >= choice.since);
         let confirmed_at = tally.majority_confirmed_at(&choice.addresses);
@@ -164,10 +163,7 @@ impl VoteTracker {
         self.replica_query = None;
         self.checks_replicas = !is_lasting_rejection(answer);
         let is_good = answer.as_ref().is_ok_and(introspect::has_live_replica);
-        match self
-            .replicas
-            .record_answer_and_get_trusted_until(is_good, now)
-        {
+        match self.replicas.record_answer(is_good, now) {
             Some(until) => self.status.confirm_until(until),
             // Try new connections to the Sentinels, because after a network cut those get through
             // sooner than the old ones.
@@ -198,7 +194,7 @@ mod tests {
     fn run(follower: &mut VoteTracker, reports: &[Report], from: Moment, to: Moment) {
         let ticks = (0_u32..).map(|tick| from.after(tick * TIME_CHECK_INTERVAL));
         for now in ticks.take_while(|now| *now < to).chain([to]) {
-            follower.update_and_check_majority(reports, now);
+            follower.update_status(reports, now);
         }
     }
 
@@ -229,7 +225,7 @@ mod tests {
         let at = timeline();
         let mut follower = connect(board(3), "???", at(100));
         for (asked_at, until) in [(99, None), (100, Some(at(1_100)))] {
-            follower.update_and_check_majority(&reports("aaa", at(asked_at)), at(300));
+            follower.update_status(&reports("aaa", at(asked_at)), at(300));
             assert_eq!(follower.status.confirmed_until, until);
         }
     }
@@ -262,7 +258,7 @@ mod tests {
         let mut follower = connect(Arc::clone(&board), "aaa", at(0));
         run(&mut follower, &stale, at(0), at(1_500));
         follower.record_replica_answer(&info(""), at(1_500));
-        follower.update_and_check_majority(&stale, at(1_500));
+        follower.update_status(&stale, at(1_500));
         assert!(follower.status.is_cut_off);
         assert!(connecting.has_changed().unwrap());
         assert!(
@@ -281,7 +277,7 @@ mod tests {
         assert_eq!(follower.status.confirmed_until, None);
         assert!(follower.status.is_cut_off);
 
-        follower.update_and_check_majority(&reports("aa-", at(2_600)), at(2_700));
+        follower.update_status(&reports("aa-", at(2_600)), at(2_700));
         assert!(!follower.status.is_cut_off && !follower.replicas.must_stop_locks(at(2_700)));
     }
 }

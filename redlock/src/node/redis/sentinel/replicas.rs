@@ -78,11 +78,7 @@ impl ReplicaCheck {
 
     /// Records the answer to the query in flight. Returns the time until which responses may count,
     /// or `None` if the answer does not let them count.
-    pub(super) fn record_answer_and_get_trusted_until(
-        &mut self,
-        is_good: bool,
-        now: Moment,
-    ) -> Option<Moment> {
+    pub(super) fn record_answer(&mut self, is_good: bool, now: Moment) -> Option<Moment> {
         let is_good = is_good && !self.is_query_overdue(now);
         let asked_at = self.asked_at.take()?;
         self.state = match self.state {
@@ -127,10 +123,7 @@ mod tests {
         let at = timeline();
         let mut replicas = ReplicaCheck::new(&PrimaryStatus::default(), at(0));
         assert!(replicas.start_query_if_due(None, at(0)));
-        assert_eq!(
-            replicas.record_answer_and_get_trusted_until(true, at(300)),
-            Some(at(1_000))
-        );
+        assert_eq!(replicas.record_answer(true, at(300)), Some(at(1_000)));
         assert!(!replicas.start_query_if_due(None, at(499)));
         assert!(replicas.start_query_if_due(None, at(500)));
         assert!(
@@ -139,10 +132,7 @@ mod tests {
         );
         assert!(!replicas.must_stop_locks(at(1_500)));
         assert!(replicas.must_stop_locks(at(1_501)));
-        assert_eq!(
-            replicas.record_answer_and_get_trusted_until(true, at(1_501)),
-            None
-        );
+        assert_eq!(replicas.record_answer(true, at(1_501)), None);
         replicas.reset_to_trusted();
         assert!(!replicas.must_stop_locks(at(1_501)));
     }
@@ -185,7 +175,7 @@ mod tests {
                 }
                 let (asked, answered) = (at(turn * 500), at(turn * 500 + 100));
                 assert!(replicas.start_query_if_due(confirmed_until, asked));
-                let until = replicas.record_answer_and_get_trusted_until(answer == '+', answered);
+                let until = replicas.record_answer(answer == '+', answered);
                 assert_eq!(replicas.must_stop_locks(answered), until.is_none());
                 confirmed_until = confirmed_until.max(until);
                 until.map_or('n', |_| 'y')
@@ -207,7 +197,7 @@ mod tests {
             replicas.state = ReplicaState::Missing;
             for now in times.map(&at) {
                 assert!(replicas.start_query_if_due(None, now));
-                replicas.record_answer_and_get_trusted_until(true, now);
+                replicas.record_answer(true, now);
             }
             assert_eq!(replicas.state == ReplicaState::Trusted, ends, "{times:?}");
         }

@@ -17,10 +17,7 @@ const SECRET_NAME_PARTS: [&str; 6] = ["pass", "pwd", "auth", "token", "secret", 
 /// Checks the parameters of `url`, which was read as `info`. Returns a warning if some are ignored.
 ///
 /// Fails if another client would read the URL as another database, or as one with TLS.
-pub(super) fn check_for_conflicts_and_ignored(
-    url: &str,
-    info: &ConnectionInfo,
-) -> Result<Option<String>, String> {
+pub(super) fn check_parameters(url: &str, info: &ConnectionInfo) -> Result<Option<String>, String> {
     let Ok(url) = Url::parse(url) else {
         return Ok(None);
     };

@@ -107,7 +107,7 @@ impl Host {
         let attempt = attempt.get_or_insert_with(|| {
             let (sender, state) = watch::channel(None);
             let mut task = JoinSet::new();
-            task.spawn(self.connector.clone().connect_and_track_state(sender));
+            task.spawn(self.connector.clone().run_connection(sender));
             ConnectAttempt {
                 started_at: Instant::now(),
                 state,
@@ -144,7 +144,7 @@ impl Connector {
     }
 
     /// Connects, and keeps `state` up to date until the connection ends.
-    async fn connect_and_track_state(self, state: watch::Sender<AttemptResult>) {
+    async fn run_connection(self, state: watch::Sender<AttemptResult>) {
         let error = match self.open().await {
             Ok(OpenConnection {
                 connection,

@@ -90,9 +90,7 @@ impl Connector {
                 Ok(connection)
             }
             Err(error) => {
-                let pause = state
-                    .failures
-                    .note_failure_and_next_delay(&self.redis, &error);
+                let pause = state.failures.record_failure(&self.redis, &error);
                 state.last_failure = Some((error.clone(), Instant::now() + pause));
                 Err(error)
             }

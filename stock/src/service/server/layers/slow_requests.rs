@@ -68,7 +68,7 @@ impl Drop for SlowRequestTimer<'_> {
         let now = Instant::now();
         let took = now - self.started;
         if took >= SLOW_CHANGE_THRESHOLD
-            && let Some(left_out) = self.log.limit.lock().admit_and_take_suppressed_count(now)
+            && let Some(left_out) = self.log.limit.lock().admit(now)
             && let Some(timeline) = self.waits.timeline_if_recorded(now)
             && let Ok(runtime) = Handle::try_current()
         {
@@ -81,7 +81,7 @@ impl Drop for SlowRequestTimer<'_> {
 impl WarningRateLimit {
     /// Decides whether a warning may be logged now. If so, returns how many were suppressed since
     /// the previous one.
-    fn admit_and_take_suppressed_count(&mut self, now: Instant) -> Option<u64> {
+    fn admit(&mut self, now: Instant) -> Option<u64> {
         if self.next_warning.is_some_and(|next| now < next) {
             self.left_out += 1;
             return None;
@@ -143,8 +143,7 @@ mod tests {
     fn slow_request_warnings_are_limited_to_one_a_second_and_count_skipped_ones() {
         let start = Instant::now();
         let mut limit = WarningRateLimit::default();
-        let admit =
-            |millis| limit.admit_and_take_suppressed_count(start + Duration::from_millis(millis));
+        let admit = |millis| limit.admit(start + Duration::from_millis(millis));
         let warnings = [0, 1, 999, 1_000, 5_000].map(admit);
         assert_eq!(warnings, [Some(0), None, None, Some(2), Some(0)]);
     }

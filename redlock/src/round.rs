@@ -253,14 +253,14 @@ impl RoundSnapshot {
     }
 
     /// How many nodes failed for a reason that no retry can fix.
-    pub(crate) fn permanent_failure_count(&self) -> usize {
+    pub(crate) fn lasting_failure_count(&self) -> usize {
         self.errors().filter(|error| error.is_lasting()).count()
     }
 
-    /// Whether so many nodes have failed permanently that no retry can reach a quorum.
-    pub(crate) fn is_permanent_failure(&self) -> bool {
+    /// Whether so many nodes have a lasting failure that no retry can reach a quorum.
+    pub(crate) fn is_lasting_failure(&self) -> bool {
         let nodes = self.responses.len();
-        self.permanent_failure_count() > nodes - quorum(nodes)
+        self.lasting_failure_count() > nodes - quorum(nodes)
     }
 
     /// How many nodes have a key that never expires.

@@ -97,7 +97,7 @@ pub(super) struct AttemptFailure {
     pub(super) error: LockError,
     pub(super) retry_hints: RetryHints,
     /// Whether retrying is pointless because a setting is wrong.
-    pub(super) is_permanent: bool,
+    pub(super) is_lasting: bool,
     /// Whether the attempt found readers holding the lock.
     pub(super) is_blocked_by_readers: bool,
 }
@@ -105,7 +105,7 @@ pub(super) struct AttemptFailure {
 /// An attempt in progress. If it is dropped before it wins, it sends a release to every node that
 /// may have set a key. Each connection sends that release after the acquire.
 struct Attempt<'a> {
-    acquisition: AttemptContext<'a>,
+    context: AttemptContext<'a>,
     claim: Arc<Claim>,
     start: Moment,
     round: Arc<Round>,
@@ -113,11 +113,11 @@ struct Attempt<'a> {
 }
 
 impl AttemptFailure {
-    fn permanent(error: LockError) -> Self {
+    fn lasting(error: LockError) -> Self {
         Self {
             error,
             retry_hints: RetryHints::default(),
-            is_permanent: true,
+            is_lasting: true,
             is_blocked_by_readers: false,
         }
     }
@@ -134,7 +134,7 @@ impl AttemptFailure {
         Self {
             error,
             retry_hints,
-            is_permanent: snapshot.is_permanent_failure(),
+            is_lasting: snapshot.is_lasting_failure(),
             is_blocked_by_readers: holders().any(|holder| holder == SHARED_LOCK_PREFIX.as_bytes()),
         }
     }
@@ -203,7 +203,7 @@ impl<'a> AttemptContext<'a> {
             })
         });
         let mut attempt = Attempt {
-            acquisition: *self,
+            context: *self,
             claim,
             start,
             round,
@@ -219,7 +219,7 @@ impl Attempt<'_> {
     async fn await_lease(&mut self, plan: AttemptPlan) -> Result<Lease, AttemptFailure> {
         let AttemptContext {
             shared, options, ..
-        } = self.acquisition;
+        } = self.context;
         let nodes = &shared.nodes;
         let ttl = options.ttl;
         let limit = nodes.limits.round_timeout(ttl);
@@ -231,8 +231,8 @@ impl Attempt<'_> {
         let tie = |snapshot: &RoundSnapshot| {
             Tie::detect(claim, nodes.clock.now().since(start), snapshot, nodes)
         };
-        let may_be_permanent =
-            snapshot.permanent_failure_count() > 0 || snapshot.has_non_expiring_keys_on_minority();
+        let may_be_lasting =
+            snapshot.lasting_failure_count() > 0 || snapshot.has_non_expiring_keys_on_minority();
         // If the caller gets no retry, check for a loss with mixed causes, where neither the
         // rejections nor the node failures alone rule out a quorum. For example, one of three nodes
         // has rejected the attempt and another has failed. The third response then decides whether
@@ -241,7 +241,7 @@ impl Attempt<'_> {
             !snapshot.tally.too_many_rejected() && !snapshot.tally.too_many_failed();
         // An apparent tie is unclear too, because the missing responses may reveal a holder.
         let is_unclear = || plan.is_non_waiting && (is_mixed_loss || tie(&snapshot).is_some());
-        if snapshot.tally.outcome() == VoteOutcome::Lost && (may_be_permanent || is_unclear()) {
+        if snapshot.tally.outcome() == VoteOutcome::Lost && (may_be_lasting || is_unclear()) {
             // Wait for the remaining nodes before choosing the error, because only all responses
             // show whether a retry can succeed.
             snapshot = nodes
@@ -258,17 +258,17 @@ impl Attempt<'_> {
         let failed = |error| AttemptFailure::new(error, &snapshot, tie(&snapshot));
         if snapshot.tally.outcome() != VoteOutcome::Won || snapshot.has_duplicate_nodes() {
             if let Some(error) = self.detect_duplicate_cluster(&snapshot) {
-                return Err(AttemptFailure::permanent(error));
+                return Err(AttemptFailure::lasting(error));
             }
             return Err(failed(self.explain_failure(&snapshot)));
         }
-        let Some(settlement) = ChosenToken::of(snapshot.granted_tokens()) else {
+        let Some(chosen) = ChosenToken::of(snapshot.granted_tokens()) else {
             return Err(failed(self.explain_failure(&snapshot)));
         };
-        let top = settlement.token;
+        let top = chosen.token;
         // Box the next two steps, which are rare, so that they do not enlarge the future of every
         // attempt.
-        if settlement.needs_write_back(nodes.quorum()) {
+        if chosen.needs_write_back(nodes.quorum()) {
             let writing = Box::pin(self.write_back_token(&snapshot, top, extra));
             writing.await.map_err(failed)?;
         }
@@ -314,7 +314,7 @@ impl Attempt<'_> {
         token: FencingToken,
         extra: Duration,
     ) -> Result<(), LockError> {
-        let nodes = &self.acquisition.shared.nodes;
+        let nodes = &self.context.shared.nodes;
         tracing::debug!(%token, "nodes granted different tokens; writing back");
         let round = nodes.start_round(|node| match &snapshot.responses[node] {
             Some(Ok(Reply::Granted { .. })) => Some(Request::Raise {
@@ -326,7 +326,7 @@ impl Attempt<'_> {
             // that node could confirm our token although it is not the largest.
             _ => None,
         });
-        let limit = nodes.limits.round_timeout(self.acquisition.options.ttl);
+        let limit = nodes.limits.round_timeout(self.context.options.ttl);
         let extra = extra
             .min(CONNECT_GRACE_PERIOD)
             .saturating_sub(nodes.clock.now().since(self.start));
@@ -343,8 +343,8 @@ impl Attempt<'_> {
     /// acquire does not ask for that much time itself, because a client that lost the round and
     /// then died would leave long-lived keys behind.
     async fn extend_keys_for_min_hold(&self, token: FencingToken) -> Result<(), LockError> {
-        let nodes = &self.acquisition.shared.nodes;
-        let LockOptions { ttl, at_least, .. } = self.acquisition.options;
+        let nodes = &self.context.shared.nodes;
+        let LockOptions { ttl, at_least, .. } = self.context.options;
         let request = Request::Extend {
             claim: Arc::clone(&self.claim),
             ttl: self.start.after(at_least).since(nodes.clock.now()),
@@ -365,7 +365,7 @@ impl Attempt<'_> {
 impl Drop for Attempt<'_> {
     fn drop(&mut self) {
         if !self.has_won {
-            let nodes = &self.acquisition.shared.nodes;
+            let nodes = &self.context.shared.nodes;
             let release = Request::Release {
                 claim: Arc::clone(&self.claim),
                 // Do not notify waiters, because this attempt never held the lock.
@@ -373,7 +373,7 @@ impl Drop for Attempt<'_> {
                 keep: Duration::ZERO,
                 // Retry the release for as long as the keys can live. `extend_keys_for_min_hold`
                 // may have made them outlast `max_ttl`.
-                ttl: nodes.limits.max_ttl.max(self.acquisition.options.at_least),
+                ttl: nodes.limits.max_ttl.max(self.context.options.at_least),
             };
             nodes.undo_acquire(&self.round, &release);
         }

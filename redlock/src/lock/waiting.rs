@@ -140,7 +140,7 @@ impl WaitingTask<'_> {
         }
         self.tickets
             .record_failure(number, &failure.error, failure.retry_hints);
-        if failure.is_permanent {
+        if failure.is_lasting {
             return Err(failure.error);
         }
         if let LockError::Unavailable { nodes, .. } = &failure.error {

@@ -56,7 +56,7 @@ impl Attempt<'_> {
         {
             return self.unavailable_error(snapshot);
         }
-        let limits = &self.acquisition.shared.nodes.limits;
+        let limits = &self.context.shared.nodes.limits;
         let is_full = |value: &[u8]| value == READERS_FULL_MARKER.as_bytes();
         let holders = held().map(|(value, _)| {
             if is_full(value) {
@@ -66,9 +66,9 @@ impl Attempt<'_> {
             }
         });
         let holder = value_on_quorum(holders, snapshot.responses.len());
-        let AttemptContext { shared, keys, .. } = self.acquisition;
+        let AttemptContext { shared, keys, .. } = self.context;
         LockError::Contended {
-            resource: self.acquisition.name.to_owned(),
+            resource: self.context.name.to_owned(),
             retry_after: held()
                 .filter_map(|(_, remaining)| remaining)
                 .min()
@@ -87,7 +87,7 @@ impl Attempt<'_> {
     /// key, which means that two of the nodes are the same cluster. Connections cannot detect this
     /// themselves, because a cluster has no run id.
     pub(super) fn detect_duplicate_cluster(&self, snapshot: &RoundSnapshot) -> Option<LockError> {
-        let nodes = &self.acquisition.shared.nodes;
+        let nodes = &self.context.shared.nodes;
         let clusters = || {
             let all = nodes.names().zip(&snapshot.responses).zip(nodes.statuses());
             all.filter_map(|(node, status)| status.hides_restarts.then_some(node))
@@ -106,19 +106,11 @@ impl Attempt<'_> {
         let advice = "a cluster counts as one node, so list all its servers in one URL";
         let error = NodeError::new(Cause::SameServer { other }, advice);
         let failures = vec![NodeFailure::new(duplicate, &error)];
-        Some(LockError::unavailable(
-            self.acquisition.name,
-            failures,
-            true,
-        ))
+        Some(LockError::unavailable(self.context.name, failures, true))
     }
 
     pub(super) fn unavailable_error(&self, snapshot: &RoundSnapshot) -> LockError {
-        let nodes = snapshot.failures(&self.acquisition.shared.nodes);
-        LockError::unavailable(
-            self.acquisition.name,
-            nodes,
-            snapshot.is_permanent_failure(),
-        )
+        let nodes = snapshot.failures(&self.context.shared.nodes);
+        LockError::unavailable(self.context.name, nodes, snapshot.is_lasting_failure())
     }
 }

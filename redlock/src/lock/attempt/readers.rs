@@ -132,7 +132,7 @@ impl AttemptContext<'_> {
         AttemptFailure {
             error: LockError::unavailable(self.name, nodes, false),
             retry_hints: RetryHints::default(),
-            is_permanent: false,
+            is_lasting: false,
             is_blocked_by_readers: false,
         }
     }

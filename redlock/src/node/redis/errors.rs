@@ -67,7 +67,7 @@ pub(super) fn to_redacted_node_error(
     // same way.
     let is_lasting = advice.is_some()
         || error.kind() == ErrorKind::Parse
-        || mentions_any(error, &PERMANENT_ERROR_TEXTS);
+        || mentions_any(error, &LASTING_ERROR_TEXTS);
     if is_lasting {
         failure.into_lasting()
     } else {
@@ -101,9 +101,9 @@ const PROXY_OUTAGE_TEXTS: [&str; 4] = [
     "broken pipe",
 ];
 
-/// Permanent rejections: the server or a proxy lacks a command, or lacks the database that the URL
+/// Lasting rejections: the server or a proxy lacks a command, or lacks the database that the URL
 /// names.
-const PERMANENT_ERROR_TEXTS: [&str; 4] = [
+const LASTING_ERROR_TEXTS: [&str; 4] = [
     "unknown command",
     "unsupported command",
     "db index is out of range",

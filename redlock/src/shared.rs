@@ -151,7 +151,7 @@ impl Shared {
     /// Remembers a granted `token`, unless the wall clock has already passed it, in which case the
     /// next proposal will be larger anyway. If the clock is later set back, the counters on the
     /// nodes still raise the token.
-    pub(crate) fn remember_token(&self, keys: &[String], token: FencingToken) {
+    pub(crate) fn track_token(&self, keys: &[String], token: FencingToken) {
         if token.get() < self.nodes.clock.unix_micros() {
             return;
         }

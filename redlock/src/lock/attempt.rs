@@ -286,7 +286,7 @@ impl Attempt<'_> {
             }));
         };
         self.has_won = true;
-        shared.remember_token(self.claim.keys(), top);
+        shared.track_token(self.claim.keys(), top);
         let token = top.saturating_sub(u64::from(plan.tokens - 1));
         tracing::debug!(?validity, %token, "acquired");
         let range = TokenRange::new(top, now, plan.is_contended);

@@ -69,7 +69,7 @@ impl ResponseSkus {
 
     /// Like [`add_failing_record_to`](Self::add_failing_record_to), but also looks up the SKU, in
     /// case the request did not refer to the record by SKU.
-    pub(super) async fn look_up_failing_record(
+    pub(super) async fn describe_failing_record(
         mut self,
         app: &App,
         problem: Problem,

@@ -232,7 +232,7 @@ async fn run_order_request(
         match app.run_change_and_count_outcome(permit, id, work).await {
             Ok(answer) => answer,
             Err(problem) => {
-                return Err(skus.look_up_failing_record(app, problem, &keys).await);
+                return Err(skus.describe_failing_record(app, problem, &keys).await);
             }
         };
     let shown = answer.records.iter().map(|record| record.key);

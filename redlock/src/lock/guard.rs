@@ -179,6 +179,8 @@ impl Guard {
     /// Ends the lease, handing it over to the next waiting task if possible. Otherwise sends a
     /// release to every node and returns that round. If the lease had already been lost, returns
     /// the reason as the error.
+    ///
+    /// While other readers in this process need the claim, it is neither handed over nor released.
     fn end_lease(&mut self, mode: ReleaseMode) -> Result<Option<Arc<Round>>, LossReason> {
         self.is_released = true;
         let Self { shared, lease, .. } = &*self;

@@ -90,9 +90,7 @@ impl Waiter {
     }
 }
 
-/// A task's place in one queue. The owner must call
-/// [`leave`](Self::leave) when it stops
-/// waiting.
+/// A task's place in one queue. The owner must call [`leave`](Self::leave) when it stops waiting.
 pub(super) struct Ticket<'a> {
     queue: &'a Arc<WaitQueue>,
     pub(super) keys: &'a Keys,

@@ -149,8 +149,8 @@ fn keys_of(request: &Request) -> [&[String]; 3] {
     match (request, request.claim()) {
         (Request::Release { .. }, Some(claim)) => [claim.keys(), &[], &[]],
         (Request::Acquire { .. }, Some(claim)) => [claim.keys(), claim.counters(), claim.marks()],
-        // Only an acquire needs the waiting-writer keys. Leave them out here, because they seldom
-        // exist, and a cluster that is moving a slot rejects a call with a missing key.
+        // Only an acquire needs the waiting-writer keys (`marks`). Leave them out here, because
+        // they seldom exist, and a cluster that is moving a slot rejects a call with a missing key.
         (_, Some(claim)) => [claim.keys(), claim.counters(), &[]],
         (_, None) => [request.lock_keys(), &[], &[]],
     }
@@ -205,8 +205,7 @@ impl RequestParams {
         let mut params = Self::new(operation_name(request));
         params.count = request.lock_keys().len();
         // Set `remember`, the lifetime of the fencing counters, only if the request uses counters.
-        // A release uses none, and must equal `RequestParams::RELEASE`, where `remember` is
-        // zero.
+        // A release uses none, and gets the code `r` or `q` only if its `remember` is zero.
         if let (Some(claim), [_, [_, ..], _]) = (request.claim(), keys_of(request)) {
             params.remember = claim.remember();
         }

@@ -3,7 +3,8 @@
 --
 -- A lock key holds its holder's unique value, and its counter holds the latest fencing token. The
 -- client proposes the next token, normally its time of day in microseconds, and the node raises
--- the proposal if it is too low. The floor, described below, lets counters expire safely.
+-- the proposal if it is too low. A counter is either short-lived ("short") or long-lived ("long"),
+-- and the floor, described below, keeps tokens growing after a short one has expired.
 --
 -- For example, this call acquires `order:42` for 10 s and then releases `order:41`:
 --
@@ -25,7 +26,7 @@
 --   { 2, 1, '1798761600009001' }            the same, but with this larger token
 --   { 2, 1, { 'web2:93:xT1...', 8500 } }    another client holds `order:42` for 8.5 s more
 --   { 2, 2, 0 }                             `order:41` no longer held this client's value
---   { 2, 2, 4 }                             three subscribers were notified of the release
+--   { 2, 2, 4 }                             the release notified three subscribers (1 + 3)
 --
 -- The response
 --
@@ -50,7 +51,7 @@
 --   empty      ignore the floor, and use long counters
 --   -          grant only tokens above the floor, and use long counters
 --   16 digits  grant only tokens above the floor, and use short counters where possible. The digits
---              are the client's time of day in microseconds
+--              are the client's time of day in microseconds, rounded up to 5 ms
 --
 -- The requests follow, each with its parameters (for `t`), and then its value and its token if the
 -- operation takes them. The parameters are six fields in a single argument, with 0 for unused ones:
@@ -102,13 +103,16 @@ end
 -- locks. They have 16 digits each, and share a key that never expires:
 --
 --   the floor            new tokens must be above it
---   the high-water mark  follows the clients' time of day, and becomes the floor whenever the
---                        timer, a key with a ttl of 50 s, has run out
+--   the high-water mark  follows the clients' time of day, and is copied to the floor whenever
+--                        the timer, a key with a ttl of 50 s, has run out
 --
 -- A counter may be short only if its token is at or below the high-water mark. It then gets its
--- lock key's ttl plus a minute. By the time it expires the timer has run out, so the next call that
--- reads the floor finds it at or above the forgotten token. Any other counter is long: it expires
--- `remember` after its last use, whether or not the floor has reached it.
+-- lock key's ttl plus a minute, so it outlives the current timer. Once it has expired, a call
+-- either finds no running timer and uses the high-water mark as its floor, or finds a newer timer,
+-- which started when the floor was raised. Either way, the floor covers the forgotten token.
+--
+-- Any other counter is long. It expires `remember` after its last use even if the floor has not
+-- reached it, and then only the clients' proposals keep its tokens growing.
 --
 -- "Why a counter can expire" in proofs.md has the proof and its limits.
 
@@ -142,7 +146,8 @@ if ARGV[2] ~= '' then
   end
   if client_time and (has_run_out or high_mark < client_time) then
     local raised = high_mark < client_time and client_time or high_mark
-    -- NOTE: restart the timer only after storing the floor, because a full node rejects that write.
+    -- NOTE: restart the timer only if the floor was stored, which fails on a full node. Otherwise
+    -- later calls would see a running timer and trust the old floor.
     if try('SET', floor_key, floor .. ' ' .. raised).ok then
       high_mark = raised
       if has_run_out then
@@ -161,11 +166,11 @@ end
 local last_params, fast_lock_ttl, fast_counter_ttl
 
 -- Runs the two most common requests, with the same replies as `acquire` and `release`: acquiring
--- one key with one token, and releasing one key. Starts at KEYS[first] and ARGV[arg_index].
+-- one key with one token, and an `r` or `q` release. Starts at KEYS[first] and ARGV[arg_index].
 --
--- When it meets a request or an outcome that it cannot handle, it restores that request's keys and
--- leaves the request to the general path. It then returns the index of the request's first key, the
--- index of its value, and its parameters. The parameters are nil once all requests have run.
+-- When it meets a request or an outcome that it cannot handle, it restores any values that this
+-- request changed, and leaves it to the general path. It then returns the index of the request's
+-- first key, the index of its value, and its parameters, which are nil once all requests have run.
 --
 -- It handles only proposals above `floor_token`. If the call uses short counters, `counter_margin`
 -- is set, and the proposal must not exceed `max_short_token`, the high-water mark. These three are
@@ -429,8 +434,8 @@ local function rare_operations()
     end
   end
 
-  -- Stores the token that the client chose from all nodes' grants. Returns 1, or 0 and changes
-  -- nothing unless every lock key holds `value`.
+  -- Records the token that the client chose, the largest that its quorum granted. Returns 1, or 0
+  -- and changes nothing if a lock key does not hold `value`.
   local function raise(first, last, params, value, token)
     for i = first, last do
       -- Without this check, a client whose lease has ended could record the next holder's token.
@@ -521,7 +526,7 @@ local function reader_operations()
   -- the meantime. NOTE: `protocol/resource.rs` has the same two values.
   local MAX_READERS, FULL = 256, 'redlock:shared:full'
 
-  -- Parses a lock key, and drops the readers that have expired. Returns nil if the key holds
+  -- Parses a lock key, skipping expired readers. Returns nil if the key never expires or holds
   -- anything but a list of readers, and otherwise a table with these fields:
   --
   --   left         the key's ttl, or 0 if it is free

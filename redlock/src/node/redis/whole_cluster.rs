@@ -176,7 +176,9 @@ impl Router {
         Box::pin(self.reroute(slot, command, first, attempt)).await
     }
 
-    /// Reloads the slots after a failed `attempt`, and sends `command` again if its slot has moved.
+    /// If `attempt` failed with `MOVED` or `CLUSTERDOWN`, or was rejected without running, reloads
+    /// the slots and sends `command` again if its slot has moved. Returns any other result
+    /// unchanged.
     async fn reroute(
         &self,
         slot: u16,

@@ -72,6 +72,8 @@ pub(crate) enum Workload {
     Handover,
     /// Clients in different regions that ask for one key at the same moment
     Rivals,
+    /// 16 tasks on 12 names, next to a dead, distant, frozen or stuttering node
+    SickNodes,
     /// 1,000 readers of one key
     Readers,
     /// 64 tasks on 8 slots

@@ -21,6 +21,7 @@ mod readers;
 mod recovery;
 mod rivals;
 mod scoped_lock;
+mod sick_nodes;
 mod slots;
 mod tasks;
 mod throughput;
@@ -66,6 +67,7 @@ pub(crate) async fn run(
         Workload::DistantNodes => distant_nodes::run(bench, report).await,
         Workload::Handover => handover::run(bench, report).await,
         Workload::Rivals => rivals::run(bench, report).await,
+        Workload::SickNodes => sick_nodes::run(bench, report).await,
         Workload::Readers => readers::run(bench, report).await,
         Workload::Slots => slots::run(bench, report).await,
         Workload::ScopedLock => scoped_lock::run(bench, report).await,

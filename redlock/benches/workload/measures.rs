@@ -26,6 +26,7 @@ pub(crate) const LEFT_FOR: Measure = Measure::new("left for", Unit::Seconds);
 pub(crate) const WAIT_P50: Measure = Measure::new("wait p50", Unit::Seconds);
 pub(crate) const WAIT_P99: Measure = Measure::new("wait p99", Unit::Seconds);
 pub(crate) const WAIT_MAX: Measure = Measure::new("wait max", Unit::Seconds);
+pub(crate) const LONG_WAITS: Measure = Measure::new("waits over 2 s", Unit::Number);
 /// The round trips until the first of several rivals has a free lock.
 pub(crate) const FIRST_GRANT_P50: Measure = Measure::new("round trips p50", Unit::Number);
 pub(crate) const FIRST_GRANT_P99: Measure = Measure::new("round trips p99", Unit::Number);

@@ -21,7 +21,7 @@
 //! |---|---|
 //! | finds no script, or is rejected for one of its keys | are sent again by the [replay], with the requests of all later calls |
 //! | is rejected for now, as with `BUSY` | fail. A release is postponed, and sent again |
-//! | loses its connection | are sent once more on the next connection. A release is sent until its keys have expired |
+//! | loses its connection | are sent once more on the next connection. A release is sent until its keys have expired, or until the node is back if its acquire is [unanswered] |
 //! | gets no response | wait in a [stall], during which [spares] look for a connection that works |
 //!
 //! A request that is sent again may already have run, so a retried acquire is preceded by its own
@@ -54,6 +54,7 @@ mod subscriptions;
 #[cfg(test)]
 mod tests;
 mod transport;
+mod unanswered;
 mod worker;
 
 use std::collections::BTreeSet;

@@ -6,6 +6,7 @@ use std::pin::pin;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::PendingRequest;
+use super::unanswered::UnansweredClaims;
 use crate::error::NodeError;
 
 /// The maximum number of releases kept for an unreachable node. Any further keys are left to expire
@@ -18,12 +19,16 @@ pub(super) struct Inbox {
     /// Requests that have left the channel but still need to be sent or resent. They go ahead of
     /// those in the channel.
     first: VecDeque<PendingRequest>,
+    pub(super) unanswered: UnansweredClaims,
 }
 
 impl Inbox {
     pub(super) fn new(requests: UnboundedReceiver<PendingRequest>) -> Self {
-        let first = VecDeque::new();
-        Self { requests, first }
+        Self {
+            requests,
+            first: VecDeque::new(),
+            unanswered: UnansweredClaims::default(),
+        }
     }
 
     /// Whether the inbox is empty and will stay empty, because every handle has been dropped.
@@ -78,8 +83,10 @@ impl Inbox {
 
     /// Keeps an undelivered release for the next connection.
     pub(super) fn keep_undelivered_release(&mut self, release: Option<PendingRequest>) {
+        let Some(release) = release else { return };
+        self.unanswered.note_release(&release);
         if self.first.len() < MAX_UNDELIVERED_RELEASES {
-            self.first.extend(release);
+            self.first.push_back(release);
         }
     }
 

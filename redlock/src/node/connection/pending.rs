@@ -68,6 +68,10 @@ impl PendingRequest {
         self.purpose == SendReason::Retry
     }
 
+    pub(super) fn is_undo(&self) -> bool {
+        self.purpose == SendReason::Undo
+    }
+
     /// Responds to the caller, if one still waits.
     pub(super) fn respond(&mut self, response: Response) {
         if let Some(responder) = self.responder.take() {
@@ -114,7 +118,7 @@ impl PendingRequest {
 
     /// Counts a release as rejected. Returns it if it may be sent again behind later requests.
     pub(super) fn try_postpone_release(mut self, backlog: &Backlog) -> Option<Self> {
-        if self.purpose == SendReason::Undo && !planted("undo-postponed") {
+        if self.is_undo() && !planted("undo-postponed") {
             return None;
         }
         if self.postponed.is_none() {

@@ -22,7 +22,7 @@ use crate::protocol::limits::Limits;
 use crate::protocol::resource::Claim;
 use crate::protocol::restart::RestartGuard;
 
-/// No key expires during a test.
+/// No key expires during a test, unless its server freezes.
 const TTL: Duration = Duration::from_secs(600);
 
 fn claim(key: &str, value: &str) -> Arc<Claim> {

@@ -121,6 +121,10 @@ impl<S: Session + 'static> Worker<S> {
                 .eligibility
                 .record_sentinel_primary(&self.state.name, primary, info.as_ref());
         }
+        for release in self.inbox.unanswered.take_releases() {
+            let release = PendingRequest::without_caller(release, &self.state.backlog);
+            self.inbox.retry([release]);
+        }
         self.state.record_handshake(&session, info.as_ref());
         Ok(session)
     }
@@ -141,6 +145,7 @@ impl<S: Session + 'static> Worker<S> {
         if *error.cause() == Cause::Replica {
             self.state.known.lock().eligibility.note_demotion();
         }
+        self.inbox.unanswered.add(&open);
         // Retry the callers' requests if the connection was closed. Servers and load balancers
         // close idle connections, perhaps just as a request is sent.
         let was_closed = *error.cause() == Cause::Refused;

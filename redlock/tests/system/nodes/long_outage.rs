@@ -1,5 +1,6 @@
 //! Nodes that hang for longer than their connection is kept get their releases afterwards.
 
+use futures_util::future::try_join_all;
 use testkit::{PATIENCE, RedisServer};
 
 use crate::support::{LONG_TTL, SECOND, command, lock_keys, millis, over, warm_up};
@@ -71,4 +72,34 @@ async fn locks_sent_to_a_hung_node_are_released_when_it_resumes() {
     servers[4].resume().await.unwrap();
     crate::support::warm_up(&redlock).await;
     testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
+}
+
+/// The ttl is short, so the test counts expired keys instead of measuring the time.
+#[tokio::test]
+async fn no_name_stays_blocked_after_a_majority_was_frozen_for_several_ttls() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let builder = over(&servers).ttl(4 * SECOND).max_ttl(4 * SECOND);
+    let redlock = builder.node_timeout(millis(50)).build().unwrap();
+    warm_up(&redlock).await;
+    for server in &servers[1..] {
+        server.pause().await.unwrap();
+    }
+    // A server that wakes runs only the first of these calls, and then finds its connection closed.
+    let names = || (0..200).map(|number| format!("order:{number}"));
+    for name in names() {
+        tokio::spawn(redlock.try_lock(name));
+        tokio::time::sleep(millis(1)).await;
+    }
+    assert!(redlock.close(PATIENCE).await, "the releases have expired");
+    for server in &servers[1..] {
+        server.resume().await.unwrap();
+    }
+    try_join_all(names().map(|name| redlock.lock(name)))
+        .await
+        .unwrap();
+    testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
+    for server in &servers {
+        let stats = command(server, &["INFO", "stats"]).await;
+        assert!(stats.text().unwrap().contains("expired_keys:0\r"));
+    }
 }

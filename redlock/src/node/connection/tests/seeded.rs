@@ -15,7 +15,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use tokio::sync::oneshot::Receiver;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::server::{FORBIDDEN, Fate, Kind, Link, Server};
 use super::{TTL, acquire, claim, peers, send};
@@ -30,6 +30,8 @@ const SEEDS: u64 = 3_000;
 /// Seeds with so many callers on a manager's only node that the worker splits their requests into
 /// shares.
 const CROWDED_SEEDS: Range<u64> = SEEDS..SEEDS + 100;
+/// Seeds in which the server may also freeze for longer than the ttl.
+const FROZEN_SEEDS: Range<u64> = CROWDED_SEEDS.end..CROWDED_SEEDS.end + 300;
 const FAULTS: [Fate; 7] = [
     Fate::NoScript,
     Fate::Busy,
@@ -62,6 +64,7 @@ impl World {
         let mut rng = StdRng::seed_from_u64(seed);
         let mut faults = FAULTS.to_vec();
         faults.retain(|_| rng.random_bool(0.5));
+        faults.extend(FROZEN_SEEDS.contains(&seed).then_some(Fate::Frozen));
         let share = rng.random_range(0.05..0.4);
         let mut of_fates = StdRng::from_rng(&mut rng);
         let mut of_delays = StdRng::from_rng(&mut rng);
@@ -199,11 +202,34 @@ impl World {
         self.server.lock().late.contains(value)
     }
 
+    /// Checks that `close` would not wait for a server that has been frozen for more than the ttl,
+    /// and that all names are granted as soon as it wakes.
+    async fn recovers_if_frozen(&self) -> Verdict {
+        let wakes_at = self.server.lock().hangs_until;
+        if wakes_at < Instant::now() {
+            return Ok(());
+        }
+        sleep_until(wakes_at - REST).await;
+        if self.connection.status().undelivered > 0 {
+            return Err("releases count as undelivered after their ttl".to_owned());
+        }
+        sleep_until(wakes_at + Duration::from_millis(600)).await;
+        for key in ["{a}1", "{a}2", "{b}1", "{a}mark"] {
+            let claim = claim(key, "after the freeze");
+            match response(send(&self.connection, acquire(&claim))).await? {
+                Ok(Reply::Granted { .. }) => self.release(&claim),
+                other => return Err(format!("a free name stays blocked: {other:?}")),
+            }
+        }
+        Ok(())
+    }
+
     async fn run(&self) -> Verdict {
         let lockers = try_join_all((0..self.lockers).map(|locker| self.locker(locker)));
         futures_util::future::try_join(lockers, self.writer()).await?;
         self.server.lock().fate = Box::new(|| Fate::Runs);
         sleep(REST).await;
+        self.recovers_if_frozen().await?;
         let releases = std::mem::take(&mut *self.releases.lock());
         for (value, release) in releases {
             let was_applied = response(release).await?.is_ok();
@@ -254,7 +280,7 @@ fn run(seed: u64) -> Verdict {
 #[test]
 fn a_connection_keeps_acquires_and_releases_in_order_under_random_faults() {
     let only = std::env::var("TEST_SEED").map(|seed| seed.parse().unwrap());
-    let mut seeds = only.map_or(0..CROWDED_SEEDS.end, |seed| seed..seed + 1);
+    let mut seeds = only.map_or(0..FROZEN_SEEDS.end, |seed| seed..seed + 1);
     if let Err(broken) = seeds.try_for_each(run) {
         panic!("{broken}");
     }
@@ -272,11 +298,12 @@ fn the_random_fault_test_detects_each_planted_request_ordering_bug() {
         ("undo-postponed", "a reported grant is deleted"),
         ("mark-release-retried", "a new mark is deleted"),
         ("lane-goes-on-after-timeout", "a reported grant is deleted"),
+        ("unanswered-releases-expire", "a free name stays blocked"),
     ] {
         PLANTED.set(bug);
         let finds_it = |seed| run(seed).is_err_and(|found| found.starts_with(broken));
         assert!(
-            (0..SEEDS).any(finds_it),
+            (0..FROZEN_SEEDS.end).any(finds_it),
             "with `{bug}`, no seed finds: {broken}"
         );
     }

@@ -8,6 +8,7 @@ use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::TTL;
 use crate::clock::Clock;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::transport::CallLimits;
@@ -36,6 +37,9 @@ pub(super) enum Fate {
     /// No response comes, but the call runs. On a cluster it runs only after the client has given
     /// up.
     Silent,
+    /// The server hangs until all its keys have expired. It then runs this call, although the
+    /// client has closed the connection, and drops the later ones.
+    Frozen,
 }
 
 /// How a server treats the slots of keys.
@@ -60,7 +64,8 @@ pub(super) struct Server {
     /// The values of the calls that a cluster runs after the client has given up. No client can
     /// keep their order.
     pub(super) late: BTreeSet<String>,
-    /// Until a cluster has run its late calls, no spare connection can read a key.
+    /// Until a cluster has run its late calls, no spare connection can read a key. Until a frozen
+    /// server wakes, no handshake ends.
     pub(super) hangs_until: Instant,
     pub(super) connections: usize,
     /// The connections up to this number are closed.
@@ -183,7 +188,7 @@ impl Server {
                 drop(self.run(requests));
                 Some(closed())
             }
-            Fate::Lost => None,
+            Fate::Lost | Fate::Frozen => None,
             Fate::Silent => {
                 drop(self.run(requests));
                 None
@@ -214,15 +219,29 @@ impl Link {
         let fate = self.end.unwrap_or(fate);
         self.end = match fate {
             Fate::ClosedBefore | Fate::ClosedAfter => Some(Fate::ClosedBefore),
-            Fate::Lost | Fate::Silent => Some(Fate::Lost),
+            Fate::Lost | Fate::Silent | Fate::Frozen => Some(Fate::Lost),
             _ => None,
         };
+        if fate == Fate::Frozen {
+            self.freeze_before(requests.to_vec());
+        }
         let mut server = self.server.lock();
         let (outcome, delay) = (server.meet(fate, requests), (server.delay)());
         Box::pin(async move {
             sleep(delay).await;
             or_never(outcome).await
         })
+    }
+
+    fn freeze_before(&self, requests: Vec<Request>) {
+        let server = Arc::clone(&self.server);
+        let wakes_at = Instant::now() + 2 * TTL;
+        server.lock().hangs_until = wakes_at;
+        tokio::spawn(async move {
+            sleep_until(wakes_at - Duration::from_millis(1)).await;
+            server.lock().keys.clear();
+            server.lock().meet(Fate::Runs, &requests);
+        });
     }
 
     fn call_cluster(&self, fate: Fate, requests: Vec<Request>) -> Call<Vec<Response>> {
@@ -265,6 +284,10 @@ impl Session for Link {
     async fn handshake(&mut self, _: Option<Duration>) -> Result<Option<NodeInfo>, NodeError> {
         let delay = (self.server.lock().delay)();
         sleep(delay).await;
+        let hangs_until = self.server.lock().hangs_until;
+        if self.server.lock().kind != Kind::Cluster && hangs_until > Instant::now() {
+            sleep_until(hangs_until).await;
+        }
         let is_open = self.number > self.server.lock().closed;
         match self.end {
             None if is_open => Ok(None),

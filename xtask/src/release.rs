@@ -9,10 +9,13 @@ use anyhow::{Context, ensure};
 use crate::command::{announce, cargo, root, run, target};
 use crate::{api, recordings, setup};
 
+/// The releases without a recording of their own, because they added no API, route or format.
+const UNRECORDED_RELEASES: [&str; 1] = ["9bff7ae"];
+
 /// The options of `cargo xtask beside`.
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct Beside {
-    /// Commits or tags [default: every recorded release].
+    /// Commits or tags [default: every release].
     releases: Vec<String>,
 }
 
@@ -38,6 +41,7 @@ pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<()> {
     let mut releases = options.releases.clone();
     if releases.is_empty() {
         releases.extend(recordings::list()?.into_iter().map(|(name, _)| name));
+        releases.extend(UNRECORDED_RELEASES.map(str::to_owned));
     }
     setup::nextest()?;
     for release in &releases {

@@ -8,13 +8,13 @@ use futures_util::StreamExt as _;
 use futures_util::future::try_join_all;
 use releases::locks::{self, Holder};
 use releases::programs;
-use testkit::{PATIENCE, RedisServer, Reply, eventually};
+use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, eventually};
 use tokio::time::timeout;
 
 use super::{manager, program};
 use crate::support::cli::{Notes, assert_status, output, stdout};
 use crate::support::counters::{MINUTE, counters, let_time_pass, token_of};
-use crate::support::{SECOND, command, crontab};
+use crate::support::{SECOND, command, crontab, millis};
 
 async fn nodes() -> anyhow::Result<(Vec<RedisServer>, Vec<String>)> {
     let servers = RedisServer::fleet(3).await?;
@@ -26,13 +26,24 @@ async fn nodes() -> anyhow::Result<(Vec<RedisServer>, Vec<String>)> {
 #[ignore = "needs the build of a release: cargo xtask beside"]
 async fn jobs_of_an_old_and_the_current_version_never_overlap_and_tokens_grow() -> anyhow::Result<()>
 {
+    // The third node is healthy, distant or hung.
+    for mode in [Mode::Forward, Mode::Delay(millis(40)), Mode::BlackHole] {
+        let (servers, mut urls) = nodes().await?;
+        let network = Proxy::start(servers[2].addr()).await;
+        network.set(mode);
+        urls[2] = format!("redis://{}", network.addr());
+        assert_versions_take_turns(&urls).await?;
+    }
+    Ok(())
+}
+
+async fn assert_versions_take_turns(urls: &[String]) -> anyhow::Result<()> {
     const JOB: &str = "echo $REDLOCK_FENCE >>jobs; sleep 0.02; echo $REDLOCK_FENCE >>jobs";
-    let (_servers, urls) = nodes().await?;
     let folder = tempfile::tempdir()?;
     let versions = [programs::of_release("redlock")?, program().to_owned()];
     let host = async |number: usize| {
         for _ in 0..10 {
-            let mut run = locks::command(&versions[number % 2], &urls);
+            let mut run = locks::command(&versions[number % 2], urls);
             run.args(["run", "-r", "job", "--wait", "50s", "--", "sh", "-c", JOB]);
             run.current_dir(&folder);
             let output = programs::output(run).await?;

@@ -1,10 +1,11 @@
 //! A cluster that shrinks, has a frozen or paused host, or announces addresses that the client
 //! cannot reach.
 
+use redis::cluster::ClusterClient;
 use redlock::{RedisNode, Redlock};
 use testkit::{Mode, Port, Proxy, RedisCluster, RedisServer, eventually};
 
-use super::{NAMES, manager, without_timeouts};
+use super::{NAMES, manager};
 use crate::support::cli::{assert_status, stderr, stdout};
 use crate::support::users::against;
 use crate::support::{SECOND, command, renewed, unguarded};
@@ -53,7 +54,10 @@ async fn an_idle_client_finds_the_new_owner_of_a_removed_shards_slots() {
 #[tokio::test]
 async fn a_cluster_factory_client_finds_the_new_owner_of_a_removed_shards_slots() {
     let cluster = RedisCluster::start().await.unwrap();
-    let client = without_timeouts(&cluster);
+    // The server that leaves is no seed, because `redis` 1.2.1 accepts its empty slot map.
+    let mut seeds = cluster.urls();
+    seeds.remove(1);
+    let client = ClusterClient::builder(seeds).retries(0).build().unwrap();
     let node = RedisNode::from_cluster_factory("cluster", move || {
         let client = client.clone();
         async move { client.get_async_connection().await }

@@ -50,6 +50,7 @@ pub(crate) struct Round {
     state: Mutex<State>,
     is_withdrawn: AtomicBool,
     condition: Option<SendCondition>,
+    needs_own_call: bool,
 }
 
 struct State {
@@ -98,6 +99,7 @@ impl Round {
             state: Mutex::new(state),
             is_withdrawn: AtomicBool::new(false),
             condition: None,
+            needs_own_call: false,
         }
     }
 
@@ -153,6 +155,10 @@ impl Recipient for Round {
     fn needs_request(&self, node: usize) -> bool {
         !self.is_withdrawn.load(Ordering::Relaxed)
             && self.condition.as_ref().is_none_or(|holds| holds(node))
+    }
+
+    fn needs_own_call(&self) -> bool {
+        self.needs_own_call
     }
 
     fn receive(&self, node: usize, response: Response) {

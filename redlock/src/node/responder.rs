@@ -26,6 +26,11 @@ pub(crate) trait Recipient: Send + Sync {
     fn needs_request(&self, _node: usize) -> bool {
         true
     }
+
+    /// Whether the request must not share its call with other requests.
+    fn needs_own_call(&self) -> bool {
+        false
+    }
 }
 
 impl Responder {
@@ -56,6 +61,12 @@ impl Responder {
         self.recipient
             .as_ref()
             .is_none_or(|recipient| recipient.needs_request(self.node))
+    }
+
+    pub(crate) fn needs_own_call(&self) -> bool {
+        self.recipient
+            .as_deref()
+            .is_some_and(Recipient::needs_own_call)
     }
 
     /// Delivers the response.

@@ -133,6 +133,16 @@ impl Nodes {
         round
     }
 
+    /// Starts a round that sends `request` only to node number `node`, in a call of its own.
+    pub(crate) fn start_lone_call(&self, node: usize, request: &Request) -> Arc<Round> {
+        let round = Arc::new(Round {
+            needs_own_call: true,
+            ..Round::new(self.nodes.len(), None)
+        });
+        self.send(&round, |number| (number == node).then(|| request.clone()));
+        round
+    }
+
     /// Undoes the acquire in `round` by sending `release` to each node that may have set a key.
     ///
     /// If the acquire is still queued in this process, neither request is sent. Otherwise a node

@@ -20,7 +20,8 @@ pub(crate) struct PendingRequest {
     /// For a failed release, the time by which its keys will have expired.
     expires: Option<Instant>,
     purpose: SendReason,
-    /// Whether the request needs a call of its own, because a call that it shared was rejected.
+    /// Whether the request needs a call of its own, because its caller says so, or a call that it
+    /// shared was rejected.
     pub(super) needs_own_call: bool,
     /// Counts the request in the backlog. The worker's own requests are sent even if no slot is
     /// free.
@@ -54,10 +55,10 @@ impl PendingRequest {
     fn from_parts(request: Request, responder: Option<Responder>, slot: Option<Slot>) -> Self {
         Self {
             request,
+            needs_own_call: responder.as_ref().is_some_and(Responder::needs_own_call),
             responder,
             expires: None,
             purpose: SendReason::First,
-            needs_own_call: false,
             _slot: slot,
             postponed: None,
         }

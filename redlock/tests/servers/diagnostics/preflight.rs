@@ -136,3 +136,27 @@ async fn preflight_does_not_pass_a_node_that_leaves_the_check_for_sharding_unans
     let preflight = unguarded().nodes([url]).build().unwrap().preflight().await;
     assert!(!preflight.has_quorum(), "{preflight}");
 }
+
+/// The proxy's shards are three databases of one server, so it accepts RESP3.
+#[tokio::test]
+async fn preflight_always_finds_a_sharding_proxy_to_which_the_client_sends_shared_calls() {
+    let server = RedisServer::start().await.unwrap();
+    let route_by_first_key = |_, bytes: &mut Vec<u8>| {
+        let text = String::from_utf8_lossy(bytes);
+        let mut lines: Vec<_> = text.split("\r\n").map(str::to_owned).collect();
+        for start in 0..lines.len().saturating_sub(8) {
+            if lines[start + 2] == "EVALSHA" {
+                let shard = lines[start + 8].bytes().map(usize::from).sum::<usize>() % 3;
+                lines[start].insert_str(0, &format!("CLIENT REPLY SKIP\r\nSELECT {shard}\r\n"));
+            }
+        }
+        *bytes = lines.join("\r\n").into_bytes();
+        Delivery::Whole
+    };
+    let proxy = Proxy::with_hook(server.addr(), route_by_first_key).await;
+    for _ in 0..20 {
+        let builder = unguarded().nodes([format!("redis://{}", proxy.addr())]);
+        let preflight = builder.build().unwrap().preflight().await;
+        assert!(preflight.has_sharding_proxy(), "{preflight}");
+    }
+}

@@ -161,6 +161,14 @@ async fn preflight_fails_behind_a_twemproxy_that_picks_its_servers_at_random() {
     proxy.assert_preflight_names_sharding().await;
 }
 
+#[tokio::test]
+async fn preflight_fails_behind_a_sharding_twemproxy_with_a_server_that_is_down() {
+    let servers = three_servers_with_the_script().await;
+    let proxy = Twemproxy::before(&servers).await;
+    servers[1].kill().await.unwrap();
+    proxy.assert_preflight_names_sharding().await;
+}
+
 /// Reloading the script again and again takes longer than the node timeout there.
 #[tokio::test]
 async fn preflight_names_sharding_if_a_distant_twemproxy_has_servers_without_the_script() {

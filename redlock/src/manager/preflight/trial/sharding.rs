@@ -6,16 +6,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::join_all;
 
 use super::{TrialLock, TrialResult, random_key};
 use crate::error::{Cause, FailureKind, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::{Access, CONNECT_GRACE_PERIOD};
+use crate::protocol::resource::Claim;
 use crate::round::WaitUntil;
 
 /// How many random keys to set, which is too many for all of them to belong to one server.
 const PROBE_KEY_COUNT: usize = 64;
+/// How many sets of keys to try, because a proxy may send some of them to a server that is down.
+const MAX_SET_TRIES: usize = 16;
 /// How long the keys live if their release never arrives. They must last for three round trips.
 const PROBE_KEY_TTL: Duration = Duration::from_secs(5);
 
@@ -23,27 +26,25 @@ const SHARDING_MESSAGE: &str = "the node is a proxy that shards keys over severa
     lock on several names can have two holders; a proxy must front a single server";
 
 impl TrialLock<'_> {
-    /// Marks a node as failed if it is a proxy that shards, or stops responding before that is
+    /// Marks a node as failed if it is a proxy that shards, or fails before that is
     /// clear.
     pub(super) async fn fail_sharding_proxies(&mut self) {
         let nodes = &self.shared.nodes;
         let probe = async |node: usize| {
             let is_suspect = match &self.outcomes[node] {
                 TrialResult::Locked | TrialResult::LockedWithoutNotice => true,
-                // A proxy seems slow while the client keeps reloading the script.
-                TrialResult::Failed(failure) => failure.cause == Cause::Timeout,
+                // A proxy seems slow while the client keeps reloading the script, and not ready if
+                // the trial's key belongs to a server that is down.
+                TrialResult::Failed(failure) => {
+                    matches!(failure.cause, Cause::Timeout | Cause::NotReady)
+                }
                 _ => false,
             };
             let is_whole_cluster = nodes.status(node).hides_restarts;
             if is_whole_cluster || !is_suspect {
                 return None;
             }
-            // Ignore a rejection, such as `CROSSSLOT`, because the node would reject a lock on
-            // these keys too.
-            self.probe_for_sharding(node).await.err().filter(|failure| {
-                failure.kind == FailureKind::ShardingProxy
-                    || matches!(failure.cause, Cause::Timeout | Cause::Refused)
-            })
+            self.probe_for_sharding(node).await.err()
         };
         let failures = join_all((0..nodes.len()).map(probe)).await;
         for (outcome, failure) in self.outcomes.iter_mut().zip(failures) {
@@ -55,13 +56,10 @@ impl TrialLock<'_> {
 
     /// Sets many keys in one call, checks that each of them can be found alone, and releases them.
     async fn probe_for_sharding(&self, node: usize) -> Result<(), NodeFailure> {
-        let keys: Arc<[String]> = (0..PROBE_KEY_COUNT)
-            .map(|_| random_key(self.shared))
-            .collect();
-        let claim = self.shared.new_claim(&keys, Access::Exclusive, None);
-        let set = Request::set_keys_without_lease(&claim, PROBE_KEY_TTL);
-        self.ask_node(node, set).await?;
-        let is_sharded = self.are_keys_only_found_together(node, &keys).await;
+        let Some(claim) = self.set_probe_keys(node).await? else {
+            return Ok(());
+        };
+        let is_sharded = self.are_keys_only_found_together(node, claim.keys()).await;
         let release = Request::Release {
             claim,
             notify: false,
@@ -81,6 +79,30 @@ impl TrialLock<'_> {
         ))
     }
 
+    /// Sets many random keys in one call. Returns `None` if the node rejects such calls, as with
+    /// `CROSSSLOT`, because it would reject a lock on these keys too.
+    async fn set_probe_keys(&self, node: usize) -> Result<Option<Arc<Claim>>, NodeFailure> {
+        for tries_left in (0..MAX_SET_TRIES).rev() {
+            let keys = (0..PROBE_KEY_COUNT).map(|_| random_key(self.shared));
+            let claim = self
+                .shared
+                .new_claim(&keys.collect(), Access::Exclusive, None);
+            let set = Request::set_keys_without_lease(&claim, PROBE_KEY_TTL);
+            let Err(failure) = self.ask_node(node, set).await else {
+                return Ok(Some(claim));
+            };
+            match (&failure.cause, failure.kind) {
+                (_, FailureKind::ShardingProxy) => return Err(failure),
+                (Cause::Auth, _) | (_, FailureKind::WrongSlots) => break,
+                (Cause::NotReady, _) if tries_left > 0 => {}
+                // An unknown error is a rejection only if every try gets it.
+                (Cause::Protocol, _) => {}
+                _ => return Err(failure),
+            }
+        }
+        Ok(None)
+    }
+
     /// Whether one of `keys` is free when read alone, although all are held when read together.
     async fn are_keys_only_found_together(
         &self,
@@ -93,22 +115,30 @@ impl TrialLock<'_> {
                 .await?;
             Ok(matches!(reply, Reply::Keys(states) if states.contains(&KeyState::Free)))
         };
-        let alone = try_join_all(keys.chunks(1).map(has_free_key)).await?;
-        if !alone.contains(&true) {
-            return Ok(false);
+        let alone = join_all(keys.chunks(1).map(has_free_key)).await;
+        if !alone.contains(&Ok(true)) {
+            // A key that could not be read may belong to another server.
+            return alone.into_iter().find(Result::is_err).unwrap_or(Ok(false));
         }
         // Read the keys together last. If they are all still there, none of them was free because
         // it had expired, or because the server had lost it. Read them many times, because a proxy
         // may also pick a server at random.
-        let together = try_join_all(keys.iter().map(|_| has_free_key(keys))).await?;
-        Ok(together.contains(&false))
+        let together = join_all(keys.iter().map(|_| has_free_key(keys))).await;
+        if together.contains(&Ok(false)) {
+            return Ok(true);
+        }
+        together
+            .into_iter()
+            .find(Result::is_err)
+            .unwrap_or(Ok(false))
     }
 
-    /// Sends `request` to one node. Waits longer than a lock would, because the client may have to
-    /// reload the script many times if a server behind a proxy lacks it.
+    /// Sends `request` to one node, in a call of its own, so that a proxy routes it by its own
+    /// first key. Waits longer than a lock would, because the client may have to reload the
+    /// script many times if a server behind a proxy lacks it.
     async fn ask_node(&self, node: usize, request: Request) -> Result<Reply, NodeFailure> {
         let nodes = &self.shared.nodes;
-        let round = nodes.start_round(|number| (number == node).then(|| request.clone()));
+        let round = nodes.start_lone_call(node, &request);
         let limit = nodes
             .limits
             .node_timeout

@@ -25,6 +25,8 @@ pub enum LockError {
         if *has_several_names { "one of " } else { "" },
         if *is_tie {
             tie_message(*retry_after)
+        } else if *may_be_waiting_writer {
+            writer_message(&describe_holder(holder.as_deref(), false, false), *retry_after)
         } else {
             held_message(
                 &describe_holder(holder.as_deref(), *is_shared, *is_own),
@@ -45,7 +47,8 @@ pub enum LockError {
         retry_after: Duration,
         /// The lock's [owner](crate::Builder::owner), or its raw value if another kind of client
         /// set it. This is `None` if no client is known to hold a quorum of nodes, for example
-        /// because several are asking at the same moment.
+        /// because several are asking at the same moment. For a reader, it can also be a writer
+        /// that is waiting for the lock.
         holder: Option<String>,
         /// Whether keys that never expire make a quorum impossible. Such a key is not a lease and
         /// may be application data, so the error message does not show its value.
@@ -65,6 +68,10 @@ pub enum LockError {
         /// Whether the request lost to competing attempts rather than to a holder.
         #[doc(hidden)]
         is_tie: bool,
+        /// Whether a writer has blocked a reader. The nodes reply in the same way whether that
+        /// writer holds the lock or waits for it.
+        #[doc(hidden)]
+        may_be_waiting_writer: bool,
     },
     /// Too few nodes granted the lock, because the others did not respond or are not voting.
     #[error(
@@ -386,6 +393,13 @@ fn held_message(
     }
     format!(
         "is held by {holder}; its lease runs another {} unless renewed",
+        format_duration(retry_after)
+    )
+}
+
+fn writer_message(writer: &str, retry_after: Duration) -> String {
+    format!(
+        "is held or awaited by {writer}, which keeps readers out for another {} unless renewed",
         format_duration(retry_after)
     )
 }

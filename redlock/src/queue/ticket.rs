@@ -377,6 +377,7 @@ impl<'a> Ticket<'a> {
                 is_own: holder.is_some(),
                 holder,
                 is_tie: false,
+                may_be_waiting_writer: false,
                 never_expires: false,
                 too_many_readers: false,
             }

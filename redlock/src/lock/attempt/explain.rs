@@ -36,6 +36,7 @@ impl AttemptContext<'_> {
                     is_shared: false,
                     is_own: false,
                     is_tie: true,
+                    may_be_waiting_writer: false,
                     never_expires: false,
                     too_many_readers: false,
                 };
@@ -67,6 +68,9 @@ impl Attempt<'_> {
         });
         let holder = value_on_quorum(holders, snapshot.responses.len());
         let AttemptContext { shared, keys, .. } = self.context;
+        let is_own = holder.is_some_and(|value| shared.holds_lease_with_value(keys, value));
+        let never_expires = snapshot.is_blocked_by_non_expiring_keys();
+        let too_many_readers = held().any(|(value, _)| is_full(value));
         LockError::Contended {
             resource: self.context.name.to_owned(),
             retry_after: held()
@@ -76,10 +80,12 @@ impl Attempt<'_> {
             holder: holder.map(owner_of),
             has_several_names: keys.len() > 1,
             is_shared: holder == Some(SHARED_LOCK_PREFIX.as_bytes()),
-            is_own: holder.is_some_and(|value| shared.holds_lease_with_value(keys, value)),
+            is_own,
             is_tie: false,
-            never_expires: snapshot.is_blocked_by_non_expiring_keys(),
-            too_many_readers: held().any(|(value, _)| is_full(value)),
+            may_be_waiting_writer: self.claim.is_shared()
+                && !(is_own || never_expires || too_many_readers),
+            never_expires,
+            too_many_readers,
         }
     }
 

@@ -78,7 +78,10 @@ async fn readers_keep_every_writer_out_and_writers_every_reader() {
         .wait(millis(20))
         .await
         .unwrap_err();
-    assert!(refused.to_string().contains("held by theirs"), "{refused}");
+    assert!(
+        refused.to_string().contains("held or awaited by theirs"),
+        "{refused}"
+    );
 }
 
 #[tokio::test]

@@ -117,3 +117,14 @@ async fn the_error_of_a_wait_that_times_out_has_each_name_once() {
     let error = asker.lock("job").wait(SECOND).await.unwrap_err();
     assert_eq!(error.to_string().matches("`job`").count(), 1, "{error}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_error_of_a_reader_does_not_call_a_waiting_writer_the_holder() {
+    let nodes = three_nodes();
+    let _reader = process(&nodes, 1).lock_shared("data").await.unwrap();
+    tokio::spawn(process(&nodes, 2).lock("data"));
+    tokio::time::sleep(SECOND).await;
+    let error = process(&nodes, 3).try_lock_shared("data").await;
+    let error = error.unwrap_err().to_string();
+    assert!(error.contains("held or awaited by process 2"), "{error}");
+}

@@ -12,7 +12,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use metrics_exporter_prometheus::PrometheusBuilder;
-use redlock::{LockState, Redlock, RunError};
+use redlock::{LockError, LockState, Redlock, RunError};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 
@@ -93,6 +93,12 @@ impl IntoResponse for ApiError {
             return StatusCode::CONFLICT.into_response();
         }
         eprintln!("{}", self.0); // the error names your servers, so keep it from the client
-        StatusCode::SERVICE_UNAVAILABLE.into_response()
+        let status = match self.0 {
+            RunError::Lock(LockError::Unavailable { .. } | LockError::TimedOut { .. }) => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
+            _ => StatusCode::INTERNAL_SERVER_ERROR, // a retry would fail again, or pay twice
+        };
+        status.into_response()
     }
 }

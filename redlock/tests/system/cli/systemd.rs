@@ -44,6 +44,8 @@ async fn each_documented_systemd_service_runs_its_job_and_sets_kill_mode_mixed()
     assert!(!services.is_empty());
     for (name, text) in services {
         assert!(text.contains("\nKillMode=mixed\n"), "{name}");
+        let has_no_start_limit = text.contains("\nStartLimitIntervalSec=0\n");
+        assert!(has_no_start_limit || !text.contains("\nRestart="), "{name}");
         assert!(text.contains(NODES), "{name}");
         let servers = RedisServer::fleet(3).await.unwrap();
         let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();

@@ -138,6 +138,9 @@ pub struct NodeStatus {
     pub(crate) kind: FailureKind,
     /// How long the latest response took. The default node timeout adapts to this.
     pub(crate) response_time: Duration,
+    /// Since when the node has sent nothing, although it owes the response to a call. This is
+    /// always `None` on a cluster, where one silent shard says nothing about the others.
+    pub(crate) silent_since: Option<tokio::time::Instant>,
     /// Why the node keeps long counters, although the manager has no `remember_tokens`.
     pub(crate) long_counters: Option<LongCountersReason>,
     /// The Sentinels' `down-after-milliseconds`, if it is too short to keep locks exclusive while
@@ -148,6 +151,11 @@ pub struct NodeStatus {
 }
 
 impl NodeStatus {
+    /// Returns how long the node has been [silent](Self::silent_since).
+    pub(crate) fn silence(&self) -> Duration {
+        self.silent_since.map_or(Duration::ZERO, |at| at.elapsed())
+    }
+
     pub(crate) fn warnings(&self) -> &[Warning] {
         self.warnings.as_deref().unwrap_or_default()
     }

@@ -229,6 +229,7 @@ impl WaitQueue {
             let is_release = value.is_some();
             if is_release {
                 self.fairness.record_other_release(keys, now);
+                waiting.retry.backoff.forget_ties();
             }
             let first = waiting.first_ready_or_oldest_waiter(now).cloned()?;
             let Some(turn) = self.fairness.other_turn_length(keys) else {

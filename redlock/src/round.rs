@@ -1,7 +1,7 @@
 //! A round: one request to every node, decided as soon as the responses allow it.
 //!
 //! A round is a single shared counter rather than one future per node, so the waiting task is woken
-//! only once, when the round is decided. Responses that arrive later are still recorded.
+//! only once, at the point that it waits for. Responses that arrive later are still recorded.
 
 pub(crate) mod nodes;
 pub(crate) mod tie;
@@ -25,11 +25,15 @@ use crate::protocol::resource::holder_id;
 /// The point up to which a caller waits for a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WaitUntil {
+    /// The round is decided, or it is *split*: a quorum has voted, but not all in the same way.
+    DecidedOrSplit,
     /// A quorum has agreed, or can no longer be reached.
     Decided,
     /// The round is decided, and it is also known whether rejections alone rule out a quorum. A
     /// lease is lost only if they do, so rounds about a held lease wait for this.
     DecidedWithCause,
+    /// The round has a [usable quorum](has_usable_quorum), or every node has responded.
+    UsableQuorum,
     /// Every node has responded.
     Complete,
 }
@@ -38,8 +42,9 @@ pub(crate) enum WaitUntil {
 /// allocation.
 type Responses = SmallVec<[Option<Response>; 1]>;
 
-/// A callback that runs once when the round is decided, even if no task is waiting. For a release,
-/// its argument is the number of other processes that subscribe to the lock.
+/// A callback that runs once when a release is decided or split, even if no task is waiting. A
+/// split is enough, because a node that rejects a release does not have the key either. The
+/// argument is the number of other processes that subscribe to the lock.
 pub(crate) type OnDecided = Box<dyn FnOnce(usize) + Send>;
 
 /// Decides whether the request should still be sent to the node at the given index.
@@ -64,9 +69,15 @@ struct State {
 impl State {
     fn has_reached(&self, until: WaitUntil) -> bool {
         match until {
+            WaitUntil::DecidedOrSplit => {
+                self.has_reached(WaitUntil::Decided) || self.tally.has_quorum_voted()
+            }
             WaitUntil::Decided => self.tally.outcome() != VoteOutcome::Pending,
             WaitUntil::DecidedWithCause => {
                 self.has_reached(WaitUntil::Decided) && !self.tally.may_get_too_many_rejections()
+            }
+            WaitUntil::UsableQuorum => {
+                has_usable_quorum(&self.responses) || self.has_reached(WaitUntil::Complete)
             }
             WaitUntil::Complete => self.tally.responded() == self.responses.len(),
         }
@@ -117,7 +128,7 @@ impl Round {
     }
 
     /// Takes a consistent snapshot of the round. `limit` is how long the nodes had to respond.
-    fn snapshot(&self, limit: Duration) -> RoundSnapshot {
+    pub(crate) fn snapshot(&self, limit: Duration) -> RoundSnapshot {
         let state = self.state.lock();
         RoundSnapshot {
             tally: state.tally,
@@ -145,6 +156,10 @@ impl Round {
         self.is_withdrawn.store(true, Ordering::Relaxed);
     }
 
+    fn has_quorum_voted(&self) -> bool {
+        self.state.lock().tally.has_quorum_voted()
+    }
+
     /// Whether rejections alone have prevented a quorum.
     pub(crate) fn too_many_rejected(&self) -> bool {
         self.state.lock().tally.too_many_rejected()
@@ -169,7 +184,7 @@ impl Recipient for Round {
             Err(_) => state.tally.failed(),
         }
         state.responses[node] = Some(response);
-        if !state.has_reached(WaitUntil::Decided) {
+        if !state.has_reached(WaitUntil::DecidedOrSplit) {
             return;
         }
         let on_decided = state.on_decided.take();
@@ -189,7 +204,7 @@ impl Recipient for Round {
     }
 }
 
-/// A snapshot of a round, taken when it was decided or timed out.
+/// A snapshot of a round, taken when its caller stopped waiting.
 pub(crate) struct RoundSnapshot {
     pub(crate) tally: Tally,
     pub(crate) responses: Responses,
@@ -289,9 +304,7 @@ impl RoundSnapshot {
     /// not responded. In that case the request has to wait for a node to come back rather than for
     /// a lease to end.
     pub(crate) fn is_blocked_by_data_and_outage(&self) -> bool {
-        let replies = self.responses.iter().flatten().flatten().count();
-        self.has_non_expiring_keys_on_minority()
-            && replies - self.non_expiring_key_count() < quorum(self.responses.len())
+        self.has_non_expiring_keys_on_minority() && !has_usable_quorum(&self.responses)
     }
 
     pub(crate) fn granted_tokens(&self) -> impl Iterator<Item = FencingToken> + Clone {
@@ -309,4 +322,15 @@ impl RoundSnapshot {
             _ => None,
         })
     }
+}
+
+/// Whether the nodes that have voted on an acquire can grant the lock by themselves, once the
+/// leases on them have ended.
+fn has_usable_quorum(responses: &Responses) -> bool {
+    let is_usable = |reply: &&Reply| match reply {
+        Reply::Held { remaining, .. } => remaining.is_some(),
+        _ => true,
+    };
+    let replies = responses.iter().flatten().flatten();
+    replies.filter(is_usable).count() >= quorum(responses.len())
 }

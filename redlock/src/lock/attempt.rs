@@ -2,9 +2,12 @@
 
 mod explain;
 mod readers;
+mod split;
 
 use std::sync::Arc;
 use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::errors::outcome_label;
 use super::guard::Guard;
@@ -33,6 +36,8 @@ pub(super) struct AttemptContext<'a> {
     pub(super) options: LockOptions,
     /// The request's own owner label, if it overrides the manager's.
     owner: Option<&'a str>,
+    /// The tie in which a waiting request's previous attempt ended.
+    pub(super) earlier_tie: Option<&'a Tie>,
 }
 
 /// The parameters that vary between the attempts of a request.
@@ -110,6 +115,8 @@ struct Attempt<'a> {
     start: Moment,
     round: Arc<Round>,
     has_won: bool,
+    /// See [`Tie::giving_up_since`].
+    giving_up_since: Option<Moment>,
 }
 
 impl AttemptFailure {
@@ -153,6 +160,7 @@ impl<'a> AttemptContext<'a> {
             keys,
             options: settings.options,
             owner: settings.owner.as_deref(),
+            earlier_tie: None,
         }
     }
 
@@ -208,6 +216,7 @@ impl<'a> AttemptContext<'a> {
             start,
             round,
             has_won: false,
+            giving_up_since: None,
         };
         let lease = attempt.await_lease(plan).await?;
         Ok(Guard::new(shared, lease))
@@ -222,32 +231,8 @@ impl Attempt<'_> {
         } = self.context;
         let nodes = &shared.nodes;
         let ttl = options.ttl;
-        let limit = nodes.limits.round_timeout(ttl);
         let extra = plan.connect_grace_period(ttl);
-        let mut snapshot = nodes
-            .wait_and_snapshot(&self.round, WaitUntil::Decided, limit, extra)
-            .await;
-        let (claim, start) = (&self.claim, self.start);
-        let tie = |snapshot: &RoundSnapshot| {
-            Tie::detect(claim, nodes.clock.now().since(start), snapshot, nodes)
-        };
-        let may_be_lasting =
-            snapshot.lasting_failure_count() > 0 || snapshot.has_non_expiring_keys_on_minority();
-        // If the caller gets no retry, check for a loss with mixed causes, where neither the
-        // rejections nor the node failures alone rule out a quorum. For example, one of three nodes
-        // has rejected the attempt and another has failed. The third response then decides whether
-        // the error is "contended" or "unavailable", so we wait for it below.
-        let is_mixed_loss =
-            !snapshot.tally.too_many_rejected() && !snapshot.tally.too_many_failed();
-        // An apparent tie is unclear too, because the missing responses may reveal a holder.
-        let is_unclear = || plan.is_non_waiting && (is_mixed_loss || tie(&snapshot).is_some());
-        if snapshot.tally.outcome() == VoteOutcome::Lost && (may_be_lasting || is_unclear()) {
-            // Wait for the remaining nodes before choosing the error, because only all responses
-            // show whether a retry can succeed.
-            snapshot = nodes
-                .wait_and_snapshot(&self.round, WaitUntil::Complete, limit, Duration::ZERO)
-                .await;
-        }
+        let snapshot = self.await_votes(plan).await;
         metrics::record_time_since("redlock_round_seconds", nodes.clock, self.start);
         for (vote, number) in snapshot.tally.counts_by_vote() {
             metrics::increment_counter("redlock_votes_total", Some(("vote", vote)), number);
@@ -255,7 +240,7 @@ impl Attempt<'_> {
         if planted("validity-from-reply") {
             self.start = nodes.clock.now();
         }
-        let failed = |error| AttemptFailure::new(error, &snapshot, tie(&snapshot));
+        let failed = |error| AttemptFailure::new(error, &snapshot, self.detect_tie(&snapshot));
         if snapshot.tally.outcome() != VoteOutcome::Won || snapshot.has_duplicate_nodes() {
             if let Some(error) = self.detect_duplicate_cluster(&snapshot) {
                 return Err(AttemptFailure::lasting(error));
@@ -305,6 +290,44 @@ impl Attempt<'_> {
         Ok(Lease::new(nodes, &shared.renewals, grant, options))
     }
 
+    /// Waits for as many votes as the request needs, and returns them.
+    async fn await_votes(&mut self, plan: AttemptPlan) -> RoundSnapshot {
+        let nodes = &self.context.shared.nodes;
+        let limit = nodes.limits.round_timeout(self.context.options.ttl);
+        let extra = plan.connect_grace_period(self.context.options.ttl);
+        let started = Instant::now();
+        let round = Arc::clone(&self.round);
+        let wait = |until| nodes.wait_with_extendable_limit(&round, until, started, limit, extra);
+        let mut snapshot = round.snapshot(wait(WaitUntil::DecidedOrSplit).await);
+        if snapshot.tally.outcome() == VoteOutcome::Pending && snapshot.tally.has_quorum_voted() {
+            snapshot = round.snapshot(tokio::select! {
+                biased;
+                applied_limit = wait(WaitUntil::Decided) => applied_limit,
+                // Box this rare case, so that it does not enlarge the future of every attempt.
+                () = Box::pin(self.wait_while_worthwhile(plan)) => limit,
+            });
+        }
+        if snapshot.tally.outcome() == VoteOutcome::Lost
+            && let Some(until) = self.votes_needed_to_explain(&snapshot, plan)
+        {
+            snapshot = nodes
+                .wait_and_snapshot(&round, until, limit, Duration::ZERO)
+                .await;
+        }
+        snapshot
+    }
+
+    fn detect_tie(&self, snapshot: &RoundSnapshot) -> Option<Tie> {
+        let nodes = &self.context.shared.nodes;
+        let mut tie = Tie::detect(&self.claim, self.elapsed(), snapshot, nodes)?;
+        tie.giving_up_since = self.giving_up_since;
+        Some(tie)
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.context.shared.nodes.clock.now().since(self.start)
+    }
+
     /// Writes the largest granted `token` back to the nodes, which is necessary when fewer than a
     /// quorum granted exactly that token. Only nodes that still hold the claim count towards the
     /// quorum.
@@ -329,7 +352,7 @@ impl Attempt<'_> {
         let limit = nodes.limits.round_timeout(self.context.options.ttl);
         let extra = extra
             .min(CONNECT_GRACE_PERIOD)
-            .saturating_sub(nodes.clock.now().since(self.start));
+            .saturating_sub(self.elapsed());
         let recorded = nodes
             .wait_and_snapshot(&round, WaitUntil::Decided, limit, extra)
             .await;

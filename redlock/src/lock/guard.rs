@@ -7,7 +7,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use tokio::runtime::Handle;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::background;
 use crate::error::{ExtendError, LossReason, ReleaseError};
@@ -164,8 +164,9 @@ impl Guard {
         };
         let nodes = &self.shared.nodes;
         let limit = nodes.limits.node_timeout;
+        let until = WaitUntil::DecidedWithCause;
         nodes
-            .wait_with_extendable_limit(&round, WaitUntil::DecidedWithCause, limit, Duration::ZERO)
+            .wait_with_extendable_limit(&round, until, Instant::now(), limit, Duration::ZERO)
             .await;
         // Report a loss if too many nodes no longer had the key. The lease was then gone before its
         // deadline.

@@ -88,7 +88,8 @@ impl WaitingTask<'_> {
     /// retrying becomes pointless.
     async fn run(&mut self, label: &str, start: Moment) -> Result<Guard, LockError> {
         while let Some((number, turn)) = self.tickets.wait_for_turn().await {
-            let choice = self.choices[number];
+            let mut choice = self.choices[number];
+            choice.earlier_tie = self.ties.get(&number);
             let plan = match turn {
                 Turn::Ask {
                     has_followers,
@@ -104,6 +105,20 @@ impl WaitingTask<'_> {
                     None => continue,
                 },
             };
+            match choice.attempt(plan).await {
+                Ok(guard) => return Ok(self.record_win(number, guard)),
+                Err(failure) => self.record_failure(number, failure)?,
+            }
+        }
+        // An attempt that gave up counted on a retry. Make that retry although the time is over,
+        // so that a short wait does not fail where no wait at all would succeed.
+        if let Some((&number, _)) = self
+            .ties
+            .iter()
+            .find(|(_, tie)| tie.giving_up_since.is_some())
+        {
+            let choice = self.choices[number];
+            let plan = AttemptPlan::for_waiter(choice.options, false, true, Some(Duration::ZERO));
             match choice.attempt(plan).await {
                 Ok(guard) => return Ok(self.record_win(number, guard)),
                 Err(failure) => self.record_failure(number, failure)?,

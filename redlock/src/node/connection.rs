@@ -110,6 +110,8 @@ struct KnownStatus {
     handshake_at: Option<Instant>,
     /// How long the latest response took.
     response_time: Duration,
+    /// See [`NodeStatus::silent_since`].
+    silent_since: Option<Instant>,
     /// Whether release notices worked on the last connection.
     publishes: bool,
     /// Whether the server divides its keys into hash slots, and therefore rejects a call whose
@@ -131,6 +133,7 @@ impl<S: Session + 'static> Connection<S> {
             connection: ConnectionState::Connecting,
             handshake_at: None,
             response_time: Duration::ZERO,
+            silent_since: None,
             publishes: !transport.is_cluster,
             has_slots: false,
             outage: None,
@@ -207,6 +210,7 @@ impl<S: Session + 'static> Connection<S> {
             connection: known.connection,
             handshake_at: known.handshake_at,
             response_time: known.response_time,
+            silent_since: known.silent_since,
             undelivered: self.state.backlog.releases.taken_count(),
             postponed: self.state.backlog.postponed.taken_count(),
             publishes: known.publishes,
@@ -277,6 +281,7 @@ impl SharedState {
     fn record_handshake(&self, session: &impl Session, info: Option<&NodeInfo>) {
         let mut known = self.known.lock();
         known.handshake_at = Some(Instant::now());
+        known.silent_since = None;
         known.publishes = session.publishes();
         known.eligibility.missing_permission = session.missing_permission();
         known.eligibility.without_floor = session.without_floor();

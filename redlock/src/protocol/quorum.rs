@@ -84,6 +84,11 @@ impl Tally {
         }
     }
 
+    /// Whether a quorum of nodes has agreed or rejected, even if they differ.
+    pub(crate) const fn has_quorum_voted(&self) -> bool {
+        self.yes + self.no >= quorum(self.nodes)
+    }
+
     /// Returns the number of nodes for each kind of vote, for the metrics.
     pub(crate) const fn counts_by_vote(&self) -> [(&'static str, usize); 4] {
         [

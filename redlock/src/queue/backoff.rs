@@ -92,6 +92,12 @@ impl Backoff {
         self.next_pause(retry_hints.free_in, notices, now, rng)
     }
 
+    /// Forgets the ties so far, because a rival has won since. Otherwise a task that keeps losing a
+    /// busy lock would end up pausing for a second, and as a writer keep readers out meanwhile.
+    pub(super) fn forget_ties(&mut self) {
+        self.ties = 0;
+    }
+
     /// Records the holder's value that an attempt found, and when that value was first seen.
     fn record_holder(&mut self, holder: Option<Vec<u8>>, now: Moment) {
         if self.holder.as_ref().map(|(value, _)| value) != holder.as_ref() {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use tokio::time::Instant;
 
 use super::{OnDecided, Round, RoundSnapshot, WaitUntil};
 use crate::background;
@@ -104,7 +105,7 @@ impl Nodes {
     }
 
     /// Like [`start_round`](Self::start_round), but also calls `on_decided` once the round is
-    /// decided.
+    /// decided or split.
     pub(crate) fn start_round_with_callback(
         &self,
         on_decided: Option<OnDecided>,
@@ -184,13 +185,13 @@ impl Nodes {
         extra: Duration,
     ) -> RoundSnapshot {
         round.snapshot(
-            self.wait_with_extendable_limit(round, until, limit, extra)
+            self.wait_with_extendable_limit(round, until, Instant::now(), limit, extra)
                 .await,
         )
     }
 
-    /// Waits up to `limit` for the round to reach `until`, and returns the limit that actually
-    /// applied.
+    /// Waits for the round to reach `until`, for up to `limit` after `started`, and returns the
+    /// limit that actually applied.
     ///
     /// The wait is extended in two cases, both involving a node that has not responded yet. If that
     /// node's timeout has grown beyond `limit`, the longer timeout applies. If the node had to
@@ -199,10 +200,10 @@ impl Nodes {
         &self,
         round: &Round,
         until: WaitUntil,
+        started: Instant,
         mut limit: Duration,
         extra: Duration,
     ) -> Duration {
-        let started = tokio::time::Instant::now();
         // Give a silent node extra time if it is not connected, or has had a handshake since this
         // wait began. That includes a node that is down: it has just given up connecting, and its
         // error with the real cause is about to arrive.
@@ -210,12 +211,12 @@ impl Nodes {
             status.connection != ConnectionState::Up
                 || status.handshake_at.is_some_and(|at| at > started)
         };
-        let mut left = limit;
-        while !round.wait_until(until, left).await {
+        let left = |limit: Duration| limit.saturating_sub(started.elapsed());
+        while !round.wait_until(until, left(limit)).await && !self.lacks_only_hung_nodes(round) {
             if !extra.is_zero() && self.silent_node_statuses(round).any(needed_handshake) {
-                let extra = extra.min(CONNECT_GRACE_PERIOD);
-                round.wait_until(until, extra).await;
-                return limit.saturating_add(extra);
+                limit = limit.saturating_add(extra.min(CONNECT_GRACE_PERIOD));
+                round.wait_until(until, left(limit)).await;
+                break;
             }
             // Compute the timeout again after each wait, because in a burst each response takes
             // longer than the one before.
@@ -230,13 +231,21 @@ impl Nodes {
                 break;
             }
             limit = grown;
-            left = limit.saturating_sub(started.elapsed());
         }
         limit
     }
 
+    /// Whether a quorum has voted in `round`, and each node that has not responded has been silent
+    /// for longer than its timeout. Such nodes are not worth waiting for.
+    pub(crate) fn lacks_only_hung_nodes(&self, round: &Round) -> bool {
+        let is_hung = |node: NodeStatus| {
+            node.silence() > self.limits.adaptive_node_timeout(node.response_time)
+        };
+        round.has_quorum_voted() && self.silent_node_statuses(round).all(is_hung)
+    }
+
     /// Returns the status of each node that has not responded in `round`.
-    fn silent_node_statuses(&self, round: &Round) -> impl Iterator<Item = NodeStatus> {
+    pub(crate) fn silent_node_statuses(&self, round: &Round) -> impl Iterator<Item = NodeStatus> {
         let silent = (0..self.len()).filter(|node| round.response(*node).is_none());
         silent.map(|node| self.status(node))
     }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::RoundSnapshot;
 use super::nodes::Nodes;
-use crate::node::{Reply, Response};
+use crate::clock::Moment;
+use crate::node::{KeyState, Reply, Response};
 use crate::protocol::quorum::{VoteOutcome, value_on_quorum};
 use crate::protocol::resource::{Claim, SHARED_LOCK_PREFIX, holder_id};
 use crate::rng::Rng;
@@ -25,7 +26,8 @@ pub(crate) struct Tie {
     /// The slowest response time, clamped so that the first pause stays between `MIN_PAUSE` and
     /// `MAX_PAUSE`.
     round_trip: Duration,
-    /// How long the attempt kept its keys. That is a whole node timeout if a node hangs.
+    /// How long the attempt kept its keys. That can be a whole node timeout, if it waited in full
+    /// for a slow node.
     attempt_duration: Duration,
     /// The values that blocked the attempt.
     rivals: Vec<Vec<u8>>,
@@ -33,6 +35,9 @@ pub(crate) struct Tie {
     /// random bytes, so comparing them backwards works like a coin toss on which both rivals
     /// agree.
     goes_first: bool,
+    /// If the attempt gave up although a slow node might still have granted the lock: since when
+    /// each of the request's attempts has done so.
+    pub(crate) giving_up_since: Option<Moment>,
 }
 
 /// How many of the values that blocked an attempt are new since the previous tie. A rival uses a
@@ -57,7 +62,7 @@ impl Tie {
         let may_still_vote = match snapshot.tally.outcome() {
             VoteOutcome::Won => return None,
             VoteOutcome::Lost => nodes.len() - snapshot.tally.responded(),
-            // The round has timed out, so the missing nodes are silent.
+            // The attempt is not going to wait for the missing nodes.
             VoteOutcome::Pending => 0,
         };
         // The grants alone fall short of a quorum, so any round that passes this check has a rival.
@@ -76,7 +81,16 @@ impl Tie {
             attempt_duration,
             rivals: rivals().map(<[u8]>::to_vec).collect(),
             goes_first: rivals().all(|value| own.iter().rev().lt(value.iter().rev())),
+            giving_up_since: None,
         })
+    }
+
+    /// Whether a key in this `state` still has one of the values that blocked the attempt.
+    pub(crate) fn is_held_by_rival(&self, state: &KeyState) -> bool {
+        let KeyState::Held { value, .. } = state else {
+            return false;
+        };
+        last_holder_value(value).is_some_and(|value| self.rivals.iter().any(|rival| rival == value))
     }
 
     pub(crate) fn new_rivals_since(&self, earlier: &Self) -> NewRivals {
@@ -99,8 +113,9 @@ impl Tie {
         let spread = MAX_FIRST_PAUSE_ROUND_TRIPS.saturating_mul(2_u32.saturating_pow(earlier_ties));
         let mut max_pause = self.round_trip.saturating_mul(spread);
         if earlier_ties > 0 {
-            // While a node hangs, attempts last far longer than a round trip, and each one can
-            // begin during the rival's. Only a pause as long as an attempt breaks that chain.
+            // Attempts that wait in full for a slow node last far longer than a round trip, and
+            // each one can begin during the rival's. Only a pause as long as an attempt breaks that
+            // chain.
             max_pause = max_pause.max(self.attempt_duration.saturating_mul(2));
         }
         let max_pause = max_pause.min(MAX_PAUSE);
@@ -113,8 +128,15 @@ impl Tie {
     }
 }
 
-/// Returns the value that blocked an attempt on one node. For a list of readers, this is the last
-/// reader's value. A key that never expires does not count as a rival.
+impl RoundSnapshot {
+    /// Whether a rival has blocked the attempt on node number `node`.
+    pub(crate) fn has_rival_on(&self, node: usize) -> bool {
+        rival_value(&self.responses[node]).is_some()
+    }
+}
+
+/// Returns the value that blocked an attempt on one node. A key that never expires does not count
+/// as a rival.
 fn rival_value(response: &Option<Response>) -> Option<&[u8]> {
     let Some(Ok(Reply::Held {
         value,
@@ -123,6 +145,11 @@ fn rival_value(response: &Option<Response>) -> Option<&[u8]> {
     else {
         return None;
     };
+    last_holder_value(value)
+}
+
+/// Returns the last reader's value if a key's `value` is a list of readers, and otherwise `value`.
+fn last_holder_value(value: &[u8]) -> Option<&[u8]> {
     if holder_id(value) == SHARED_LOCK_PREFIX.as_bytes() {
         // The list ends with that reader's value and a time, each on its own line.
         return value.rsplit(|byte| *byte == b'\n').nth(1);

@@ -11,6 +11,7 @@ mod many_readers;
 mod options;
 mod round_trips;
 mod shared;
+mod sick_nodes;
 mod ties;
 mod turns;
 mod without_notices;

@@ -1,12 +1,12 @@
 //! Turns the nodes' responses to a failed attempt into an error.
 
-use super::{Attempt, AttemptContext, AttemptFailure};
+use super::{Attempt, AttemptContext, AttemptFailure, AttemptPlan};
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{Reply, Response};
 use crate::protocol::quorum::{VoteOutcome, value_on_quorum};
 use crate::protocol::resource::{READERS_FULL_MARKER, SHARED_LOCK_PREFIX, owner_of};
-use crate::round::RoundSnapshot;
 use crate::round::tie::{MAX_TIE_RETRIES_WITHOUT_WAIT, NewRivals, Tie};
+use crate::round::{RoundSnapshot, WaitUntil};
 
 impl AttemptContext<'_> {
     /// If `failure` is a tie, compares it with the `earlier` one to find out whether the request is
@@ -46,12 +46,41 @@ impl AttemptContext<'_> {
 }
 
 impl Attempt<'_> {
+    /// Returns what a lost attempt must still wait for, if the missing responses can change its
+    /// error or show that no retry can succeed.
+    pub(super) fn votes_needed_to_explain(
+        &self,
+        snapshot: &RoundSnapshot,
+        plan: AttemptPlan,
+    ) -> Option<WaitUntil> {
+        // If the caller gets no retry, check for a loss with mixed causes, where neither the
+        // rejections nor the node failures alone rule out a quorum. For example, one of three nodes
+        // has rejected the attempt and another has failed. The third response then decides whether
+        // the error is "contended" or "unavailable".
+        let is_mixed_loss =
+            !snapshot.tally.too_many_rejected() && !snapshot.tally.too_many_failed();
+        // An apparent tie is unclear too, because the missing responses may reveal a holder.
+        let is_unclear = plan.is_non_waiting
+            && (is_mixed_loss || self.detect_tie(snapshot).is_some())
+            && !self.context.shared.nodes.lacks_only_hung_nodes(&self.round);
+        let may_be_lasting =
+            snapshot.lasting_failure_count() > 0 || snapshot.has_non_expiring_keys_on_minority();
+        if is_unclear {
+            Some(WaitUntil::Complete)
+        } else {
+            may_be_lasting.then_some(WaitUntil::UsableQuorum)
+        }
+    }
+
     /// Returns the error for a failed round: `Contended` or `Unavailable`, depending on what made a
     /// quorum impossible.
     pub(super) fn explain_failure(&self, snapshot: &RoundSnapshot) -> LockError {
         let held = || snapshot.holders();
+        // A silent minority is no outage. The attempt may not even have waited for it.
+        let lacks_votes =
+            snapshot.tally.outcome() == VoteOutcome::Pending && !snapshot.tally.has_quorum_voted();
         if held().next().is_none()
-            || snapshot.tally.outcome() == VoteOutcome::Pending
+            || lacks_votes
             || snapshot.tally.too_many_failed()
             || snapshot.is_blocked_by_data_and_outage()
         {

@@ -297,6 +297,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     fn track_call(&mut self, requests: Vec<PendingRequest>, call: Call<S::RawResponse>) {
         if self.in_flight.is_empty() && !self.state.is_cluster {
             self.start_silence_timer(Instant::now());
+            self.state.known.lock().silent_since = Some(self.last_response);
         }
         self.in_flight.add(requests, None, call);
     }
@@ -331,6 +332,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         } else {
             self.start_silence_timer(now);
         }
+        self.state.known.lock().silent_since = self.silent_since();
     }
 
     /// Subscribes to new keys, and unsubscribes from those without a subscriber.

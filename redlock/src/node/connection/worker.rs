@@ -145,6 +145,10 @@ impl<S: Session + 'static> Worker<S> {
         if *error.cause() == Cause::Replica {
             self.state.known.lock().eligibility.note_demotion();
         }
+        if *error.cause() != Cause::Timeout {
+            // The node did not hang, so rounds should wait for its next connection.
+            self.state.known.lock().silent_since = None;
+        }
         self.inbox.unanswered.add(&open);
         // Retry the callers' requests if the connection was closed. Servers and load balancers
         // close idle connections, perhaps just as a request is sent.

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_ok};
-use redlock::node::{ConnectionState, NodeStatus, Peers, Reply, Request, Responder};
+use redlock::node::{ConnectionState, NodeStatus, Peers, Reply, Request, Responder, Subscriber};
 use redlock::{Builder, LockError, Node, Redlock, SimNetwork, SimNode};
 use tokio::time::{Instant, sleep};
 
@@ -54,6 +54,10 @@ impl Node for Contested {
 
     fn join(&self, peers: &Peers) {
         self.server.join(peers);
+    }
+
+    fn subscribe(&self, keys: &Arc<[String]>, subscriber: Subscriber) -> Box<dyn Send + Sync> {
+        self.server.subscribe(keys, subscriber)
     }
 
     fn send(&self, request: Request, responder: Responder) {
@@ -266,7 +270,7 @@ async fn a_split_is_not_reported_as_a_tie_without_a_grant_or_a_quorum_or_with_a_
     for (others, attempts, expected) in [
         (&["contested", "dead"][..], 1, "is held"),
         (&["free", "hung 1", "hung 2", "hung 3"], 1, "no quorum"),
-        (&["free", "held", "hung 1", "hung 2"], 5, "no quorum"),
+        (&["free", "held", "hung 1", "hung 2"], 5, "is held"),
     ] {
         let contested = Contested::new("first");
         let mut builder = Redlock::builder().node(contested.clone()).simulation(1);
@@ -356,4 +360,27 @@ async fn try_lock_any_tries_its_other_names_before_it_retries_a_tie() {
 
     let _guard = redlock.lock("free").await.unwrap();
     assert_reports_a_tie(&redlock.try_lock_any(["tied", "free"]).await.unwrap_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiter_wins_through_a_distant_node_if_new_rivals_keep_occupying_a_quick_one() {
+    let far = SimNetwork::new().latency(ROUND_TRIP / 2..=ROUND_TRIP / 2);
+    let (redlock, _) = always_tied(millis(2), SimNode::new("far").over(far, 1)).await;
+    let began = Instant::now();
+    let _guard = redlock.lock("tied").await.unwrap();
+    assert!(began.elapsed() < 4 * SECOND, "{:?}", began.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiter_goes_back_to_short_pauses_after_a_tie_once_a_rival_has_had_the_lock() {
+    let contested = Contested::new("contested");
+    let nodes = [SimNode::new("free"), SimNode::clone(&contested.server)];
+    let builder = Redlock::builder().node(nodes[0].clone()).node(dead_node());
+    let waiter = builder.node(contested.clone()).simulation(1).build();
+    tokio::spawn(waiter.unwrap().lock("tied"));
+    sleep(5 * SECOND).await;
+    drop(process(&nodes, 2).lock("tied").await.unwrap());
+    contested.asked_at.lock().unwrap().clear();
+    sleep(millis(100)).await;
+    assert!(contested.asked_at.lock().unwrap().len() > 2);
 }

@@ -5,8 +5,8 @@
 //! locks, `faults.rs` injects faults, and `record.rs` has the events and the invariants. `mixed.rs`
 //! runs managers with different settings. `resting.rs` lets counters expire among clients with
 //! wrong clocks. `slots.rs` runs tasks that want any of several names, and `long_holds.rs` locks
-//! that outlast `max_ttl`. `rivals.rs` checks that a free lock finds a winner. `tests/README.md`
-//! explains how to replay a seed.
+//! that outlast `max_ttl`. `rivals.rs` checks that a free lock finds a winner, and `sick.rs` that
+//! slow nodes cost no more than dead ones. `tests/README.md` explains how to replay a seed.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
 #![allow(
     clippy::unwrap_used,
@@ -21,19 +21,22 @@ mod plan;
 mod record;
 mod resting;
 mod rivals;
+mod sick;
 mod slots;
 mod world;
 
 use std::ops::Range;
 use std::process::Command;
 
-use plan::{MIXED, Plan, RESTING, RIVALS};
+use plan::{MIXED, Plan, RESTING, RIVALS, SICK};
 use record::Report;
 use world::run;
 
 /// The seeds of a normal run, and of each test that shares it.
 const SEEDS: u64 = 2_000;
 const SHARE: u64 = SEEDS / 4;
+/// These worlds take much longer, so a normal run has fewer of them.
+const SICK_SEEDS: Range<u64> = SICK..SICK + 40;
 
 /// The planted bug of this process.
 fn bug() -> Option<String> {
@@ -134,10 +137,16 @@ fn a_free_lock_finds_a_winner_among_rivals_within_a_bound_of_round_trips() {
 }
 
 #[test]
+fn rivals_keep_the_same_pace_next_to_a_sick_minority_as_next_to_a_dead_one() {
+    insist(&run_all(SICK_SEEDS));
+}
+
+#[test]
 fn the_same_simulation_seed_gives_an_identical_history() {
     for seed in (0..20)
         .chain(RESTING..RESTING + 5)
         .chain(RIVALS..RIVALS + 5)
+        .chain(SICK..SICK + 2)
     {
         let (first, second) = (run(&Plan::new(seed)), run(&Plan::new(seed)));
         for (line, (one, other)) in first.history.iter().zip(&second.history).enumerate() {
@@ -273,6 +282,11 @@ fn the_simulation_catches_pauses_after_a_tie_that_ignore_the_distance() {
 #[test]
 fn the_simulation_catches_a_try_lock_that_gives_up_after_a_tie() {
     caught_among(RIVALS..RIVALS + SHARE, "ties-not-retried", "no rival won");
+}
+
+#[test]
+fn the_simulation_catches_split_attempts_that_wait_for_a_sick_node() {
+    caught_among(SICK_SEEDS, "splits-wait-in-full", "wait for a sick node");
 }
 
 /// Runs the worlds with resting names, and expects a token that does not grow.

@@ -19,6 +19,9 @@ pub(crate) const RESTING: u64 = 2_000_000;
 /// From this seed on rivals race for a free lock after the faults.
 pub(crate) const RIVALS: u64 = 3_000_000;
 
+/// From this seed on rivals compete next to a sick minority of the nodes.
+pub(crate) const SICK: u64 = 4_000_000;
+
 /// The kinds of worlds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -29,6 +32,8 @@ pub(crate) enum Kind {
     Resting,
     /// Managers have the default node timeout. `rivals.rs` runs these worlds.
     Rivals,
+    /// Managers have the default node timeout. `sick.rs` runs these worlds.
+    Sick,
 }
 
 /// The settings of a world.
@@ -78,12 +83,21 @@ impl Plan {
                 round: millis(800),
                 ..plan
             },
-            RIVALS.. => Self {
+            RIVALS..SICK => Self {
                 kind: Kind::Rivals,
                 nodes: [1, 3, 3, 5, 5][plan.rng(1).random_range(0..5)],
                 managers: plan.rng(2).random_range(2..=8),
                 round: millis(800),
                 ttl: millis(4_000),
+                ..plan
+            },
+            SICK.. => Self {
+                kind: Kind::Sick,
+                nodes: [3, 5][plan.rng(1).random_range(0..2)],
+                managers: 4,
+                ttl: millis(10_000),
+                latency: millis(1),
+                loss: 0.0,
                 ..plan
             },
         }

@@ -21,7 +21,8 @@ use crate::world::{fleet_and_managers, rest, work};
 const BOUND: u32 = 50;
 /// After a release, the next rival may also need its next poll, because a notice can be missed.
 const POLL: Duration = Duration::from_secs(1);
-/// The default node timeout. A tie takes this long if a node hangs, however near the others are.
+/// The default node timeout. A `try_lock` in a tie waits this long for a node that has just begun
+/// to hang, however near the others are.
 const NODE_TIMEOUT: Duration = Duration::from_millis(50);
 /// Longer than the restart guard, and than all turns of a race.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -32,14 +33,14 @@ pub(crate) const WANTED: [&str; 4] = ["dead node", "hung node", "race", "race wi
 
 /// What a rival asks for.
 #[derive(Clone, Copy, Debug)]
-enum Role {
+pub(crate) enum Role {
     Writer(&'static [&'static str]),
     Reader,
     Any,
 }
 
 /// The roles from which the rivals of one race choose.
-const ROLES: [&[Role]; 5] = [
+pub(crate) const ROLES: [&[Role]; 5] = [
     &[Role::Writer(&["a"])],
     &[Role::Writer(&["a"]), Role::Reader],
     &[
@@ -52,7 +53,7 @@ const ROLES: [&[Role]; 5] = [
 ];
 
 impl Role {
-    fn try_lock(self, redlock: &Redlock) -> LockRequest {
+    pub(crate) fn try_lock(self, redlock: &Redlock) -> LockRequest {
         match self {
             Self::Writer(names) => redlock.try_lock(names),
             Self::Reader => redlock.try_lock_shared("a"),

@@ -12,7 +12,7 @@ use crate::client::Client;
 use crate::faults::{Fleet, faults};
 use crate::plan::{DRIFT, Kind, Plan, millis};
 use crate::record::{Record, Report};
-use crate::{mixed, resting, rivals};
+use crate::{mixed, resting, rivals, sick};
 
 /// One world in this many ends with a rush of readers.
 const RUSHES: u64 = 4;
@@ -30,6 +30,7 @@ pub(crate) fn run(plan: &Plan) -> Report {
         Kind::Mixed => run_with(plan, mixed::world),
         Kind::Resting => run_with(plan, resting::world),
         Kind::Rivals => run_with(plan, rivals::world),
+        Kind::Sick => run_with(plan, sick::world),
     }
 }
 
@@ -110,7 +111,7 @@ pub(crate) fn manager(
         .into_iter()
         .fold(Redlock::builder(), redlock::Builder::node);
     let builder = match plan.kind {
-        Kind::Rivals => builder,
+        Kind::Rivals | Kind::Sick => builder,
         _ => builder.node_timeout(plan.node_timeout),
     };
     let builder = builder

@@ -35,6 +35,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
             // We are waiting for the Sentinels and not for the server, so no spare connection is
             // needed. Make rounds wait as they would for a new connection.
             self.state.stall.end();
+            self.state.known.lock().silent_since = None;
             self.state.known.lock().connection = ConnectionState::Connecting;
             counts = primary.wait_for_confirmation(clock.now()).await?;
             // The server may have been replaced and promoted again while this client was paused.

@@ -94,11 +94,13 @@ const TEMPORARY_ERROR_TEXTS: [&str; 3] = [
 ];
 
 /// How twemproxy says that it cannot reach its server, after the code `ERR`.
-const PROXY_OUTAGE_TEXTS: [&str; 4] = [
+const PROXY_OUTAGE_TEXTS: [&str; 6] = [
     "connection refused",
     "connection reset",
     "connection timed out",
     "broken pipe",
+    "no route to host",
+    "host is down",
 ];
 
 /// Lasting rejections: the server or a proxy lacks a command, or lacks the database that the URL

@@ -165,8 +165,10 @@ async fn preflight_fails_behind_a_twemproxy_that_picks_its_servers_at_random() {
 async fn preflight_fails_behind_a_sharding_twemproxy_with_a_server_that_is_down() {
     let servers = three_servers_with_the_script().await;
     let proxy = Twemproxy::before(&servers).await;
+    let before_two = Twemproxy::before(&servers[..2]).await;
     servers[1].kill().await.unwrap();
     proxy.assert_preflight_names_sharding().await;
+    before_two.assert_preflight_names_sharding().await;
 }
 
 /// Reloading the script again and again takes longer than the node timeout there.

@@ -18,7 +18,7 @@ use crate::round::WaitUntil;
 /// How many random keys to set, which is too many for all of them to belong to one server.
 const PROBE_KEY_COUNT: usize = 64;
 /// How many sets of keys to try, because a proxy may send some of them to a server that is down.
-const MAX_SET_TRIES: usize = 16;
+const MAX_SET_TRIES: usize = 24;
 /// How long the keys live if their release never arrives. They must last for three round trips.
 const PROBE_KEY_TTL: Duration = Duration::from_secs(5);
 
@@ -82,7 +82,8 @@ impl TrialLock<'_> {
     /// Sets many random keys in one call. Returns `None` if the node rejects such calls, as with
     /// `CROSSSLOT`, because it would reject a lock on these keys too.
     async fn set_probe_keys(&self, node: usize) -> Result<Option<Arc<Claim>>, NodeFailure> {
-        for tries_left in (0..MAX_SET_TRIES).rev() {
+        let mut outage = None;
+        for _ in 0..MAX_SET_TRIES {
             let keys = (0..PROBE_KEY_COUNT).map(|_| random_key(self.shared));
             let claim = self
                 .shared
@@ -94,16 +95,17 @@ impl TrialLock<'_> {
             match (&failure.cause, failure.kind) {
                 (_, FailureKind::ShardingProxy) => return Err(failure),
                 (Cause::Auth, _) | (_, FailureKind::WrongSlots) => break,
-                (Cause::NotReady, _) if tries_left > 0 => {}
+                (Cause::NotReady, _) => outage = Some(failure),
                 // An unknown error is a rejection only if every try gets it.
                 (Cause::Protocol, _) => {}
                 _ => return Err(failure),
             }
         }
-        Ok(None)
+        outage.map_or(Ok(None), Err)
     }
 
-    /// Whether one of `keys` is free when read alone, although all are held when read together.
+    /// Whether one of `keys` is free or unreachable when read alone, although all are held when
+    /// read together.
     async fn are_keys_only_found_together(
         &self,
         node: usize,
@@ -116,21 +118,31 @@ impl TrialLock<'_> {
             Ok(matches!(reply, Reply::Keys(states) if states.contains(&KeyState::Free)))
         };
         let alone = join_all(keys.chunks(1).map(has_free_key)).await;
-        if !alone.contains(&Ok(true)) {
-            // A key that could not be read may belong to another server.
-            return alone.into_iter().find(Result::is_err).unwrap_or(Ok(false));
-        }
+        let Some(missing) = alone.iter().position(|read| *read != Ok(false)) else {
+            return Ok(false);
+        };
         // Read the keys together last. If they are all still there, none of them was free because
         // it had expired, or because the server had lost it. Read them many times, because a proxy
         // may also pick a server at random.
         let together = join_all(keys.iter().map(|_| has_free_key(keys))).await;
-        if together.contains(&Ok(false)) {
+        if !together.contains(&Ok(false)) {
+            return alone
+                .into_iter()
+                .chain(together)
+                .find(Result::is_err)
+                .unwrap_or(Ok(false));
+        }
+        if alone.contains(&Ok(true)) {
             return Ok(true);
         }
-        together
-            .into_iter()
-            .find(Result::is_err)
-            .unwrap_or(Ok(false))
+        // A key that fails again, although the others work, belongs to a server that is down.
+        match has_free_key(&keys[missing..=missing]).await {
+            Err(NodeFailure {
+                cause: Cause::NotReady,
+                ..
+            }) => Ok(true),
+            _ => alone[missing].clone(),
+        }
     }
 
     /// Sends `request` to one node, in a call of its own, so that a proxy routes it by its own

@@ -28,6 +28,7 @@ use crate::protocol::handover::Predecessor;
 use crate::protocol::limits::LockOptions;
 use crate::protocol::renewal::RenewalPace;
 use crate::protocol::resource::{Claim, Resource};
+use crate::round::WaitUntil;
 use crate::round::nodes::Nodes;
 
 /// The lease on a held lock. You get one by dereferencing a [`Guard`](crate::Guard), or as the
@@ -302,7 +303,8 @@ impl Lease {
             .check_ttl(ttl)
             .map_err(|problem| ExtendError::InvalidTtl { ttl, problem })?;
         let limit = nodes.limits.round_timeout(ttl);
-        let extending = self.run_extension(ttl, limit, self.validity());
+        let extending =
+            self.run_extension(ttl, WaitUntil::DecidedWithCause, limit, self.validity());
         let extension = background::with_timers(extending).await?;
         self.inner.state.lock().ttl = ttl;
         self.inner.renewals.schedule(self);

@@ -103,8 +103,9 @@ impl LockRequest {
     /// Sets how long to wait for the lock. Pass `None` to wait forever. Defaults to the builder's
     /// [`wait`](crate::Builder::wait).
     ///
-    /// If time runs out during a round, the round is allowed to finish, which takes at most the
-    /// node timeout. Setting this option makes even a [`try_lock`](crate::Redlock::try_lock) wait.
+    /// If time runs out during a round, the round is allowed to finish. A last round may also
+    /// start then, if only a slow node can grant the lock. Either takes at most the node timeout.
+    /// Setting this option makes even a [`try_lock`](crate::Redlock::try_lock) wait.
     pub fn wait(mut self, wait: impl Into<Option<Duration>>) -> Self {
         self.settings.retry_policy = RetryPolicy::Wait(wait.into());
         self

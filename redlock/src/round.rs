@@ -32,6 +32,8 @@ pub(crate) enum WaitUntil {
     /// The round is decided, and it is also known whether rejections alone rule out a quorum. A
     /// lease is lost only if they do, so rounds about a held lease wait for this.
     DecidedWithCause,
+    /// Like `DecidedWithCause`, but a split round does not wait for nodes that are known to hang.
+    DecidedUnlessHung,
     /// The round has a [usable quorum](has_usable_quorum), or every node has responded.
     UsableQuorum,
     /// Every node has responded.
@@ -73,7 +75,7 @@ impl State {
                 self.has_reached(WaitUntil::Decided) || self.tally.has_quorum_voted()
             }
             WaitUntil::Decided => self.tally.outcome() != VoteOutcome::Pending,
-            WaitUntil::DecidedWithCause => {
+            WaitUntil::DecidedWithCause | WaitUntil::DecidedUnlessHung => {
                 self.has_reached(WaitUntil::Decided) && !self.tally.may_get_too_many_rejections()
             }
             WaitUntil::UsableQuorum => {

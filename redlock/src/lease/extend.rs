@@ -30,15 +30,14 @@ impl Lease {
     pub(super) async fn run_extension(
         &self,
         ttl: Duration,
+        until: WaitUntil,
         limit: Duration,
         extra: Duration,
     ) -> Result<Extension, ExtendError> {
         let nodes = &self.inner.nodes;
         let start = nodes.clock.now();
         let round = self.send_extension(ttl)?;
-        let snapshot = nodes
-            .wait_and_snapshot(&round, WaitUntil::DecidedWithCause, limit, extra)
-            .await;
+        let snapshot = nodes.wait_and_snapshot(&round, until, limit, extra).await;
         if planted("heal-before-quorum") {
             self.restore_on_missing_nodes(&round).await;
         }
@@ -256,7 +255,10 @@ impl Lease {
     /// to [`restore_on_missing_nodes`](Self::restore_on_missing_nodes).
     pub(super) async fn renew(&self, limit: Duration) -> Option<Arc<Round>> {
         let ttl = self.inner.state.lock().ttl;
-        match self.run_extension(ttl, limit, self.validity()).await {
+        match self
+            .run_extension(ttl, WaitUntil::DecidedWithCause, limit, self.validity())
+            .await
+        {
             Ok(extension) => {
                 for other in self.readers_renewed_together(ttl, self.inner.nodes.clock.now()) {
                     other.apply_extension(&extension);

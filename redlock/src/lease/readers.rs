@@ -13,7 +13,7 @@ use crate::error::ExtendError;
 use crate::node::Request;
 use crate::protocol::fencing::TokenRange;
 use crate::protocol::limits::LockOptions;
-use crate::round::Round;
+use crate::round::{Round, WaitUntil};
 
 /// The guards of the readers that share one claim.
 pub(crate) struct Readers {
@@ -136,7 +136,9 @@ impl Lease {
     pub(crate) async fn confirm_late_reader(&self, extra: Duration) -> Result<(), ExtendError> {
         let ttl = self.inner.state.lock().ttl;
         let limit = self.inner.nodes.limits.round_timeout(ttl);
-        let extension = self.run_extension(ttl, limit, extra).await?;
+        let extension = self
+            .run_extension(ttl, WaitUntil::DecidedUnlessHung, limit, extra)
+            .await?;
         // Restore the key on nodes that have lost it. Periodic renewals normally do this, but
         // overlapping readers can hold the lock for a long time without any of them staying until
         // its first renewal.

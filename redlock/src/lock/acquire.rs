@@ -64,7 +64,7 @@ async fn acquire_all(
     start: Moment,
 ) -> Result<Guard, LockError> {
     let keys = resource.validated_lock_keys(&shared.prefix)?;
-    let choice = AttemptContext::new(shared, label, &keys, settings);
+    let choice = AttemptContext::new(shared, label, &keys, settings, start);
     match settings.retry_policy {
         RetryPolicy::TiesOnly { max_retries } => {
             let plan = AttemptPlan::WITHOUT_WAITING;

@@ -42,7 +42,7 @@ pub(super) async fn acquire(
     names.rotate_left(first);
     let choices: Vec<_> = names
         .iter()
-        .map(|name| AttemptContext::new(shared, &name.label, &name.keys, settings))
+        .map(|name| AttemptContext::new(shared, &name.label, &name.keys, settings, start))
         .collect();
     match settings.retry_policy {
         RetryPolicy::TiesOnly { max_retries } => match try_each_name(&choices).await {

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::errors::outcome_label;
 use super::guard::Guard;
-use super::settings::RequestSettings;
+use super::settings::{RequestSettings, RetryPolicy};
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::failpoint::planted;
@@ -36,6 +36,8 @@ pub(super) struct AttemptContext<'a> {
     pub(super) options: LockOptions,
     /// The request's own owner label, if it overrides the manager's.
     owner: Option<&'a str>,
+    /// When the request stops waiting, which is at its start if it does not wait at all.
+    deadline: Option<Moment>,
     /// The tie in which a waiting request's previous attempt ended.
     pub(super) earlier_tie: Option<&'a Tie>,
 }
@@ -153,6 +155,7 @@ impl<'a> AttemptContext<'a> {
         name: &'a str,
         keys: &'a Keys,
         settings: &'a RequestSettings,
+        start: Moment,
     ) -> Self {
         Self {
             shared,
@@ -160,6 +163,10 @@ impl<'a> AttemptContext<'a> {
             keys,
             options: settings.options,
             owner: settings.owner.as_deref(),
+            deadline: match settings.retry_policy {
+                RetryPolicy::Wait(wait) => wait.map(|wait| start.after(wait)),
+                RetryPolicy::TiesOnly { .. } => Some(start),
+            },
             earlier_tie: None,
         }
     }
@@ -304,7 +311,7 @@ impl Attempt<'_> {
                 biased;
                 applied_limit = wait(WaitUntil::Decided) => applied_limit,
                 // Box this rare case, so that it does not enlarge the future of every attempt.
-                () = Box::pin(self.wait_while_worthwhile(plan)) => limit,
+                () = Box::pin(self.wait_while_worthwhile()) => limit,
             });
         }
         if snapshot.tally.outcome() == VoteOutcome::Lost

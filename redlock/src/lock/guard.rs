@@ -164,7 +164,7 @@ impl Guard {
         };
         let nodes = &self.shared.nodes;
         let limit = nodes.limits.node_timeout;
-        let until = WaitUntil::DecidedWithCause;
+        let until = WaitUntil::DecidedUnlessHung;
         nodes
             .wait_with_extendable_limit(&round, until, Instant::now(), limit, Duration::ZERO)
             .await;

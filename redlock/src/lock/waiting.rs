@@ -111,7 +111,7 @@ impl WaitingTask<'_> {
             }
         }
         // An attempt that gave up counted on a retry. Make that retry although the time is over,
-        // so that a short wait does not fail where no wait at all would succeed.
+        // so that a short wait does not fail where a wait of zero would succeed.
         if let Some((&number, _)) = self
             .ties
             .iter()

@@ -31,13 +31,13 @@ const METRICS: &[MetricDescription] = &[
         name: "redlock_votes_total",
         kind: MetricKind::Counter,
         labels: "`vote`: `yes`, `no`, `failed`, `silent`",
-        help: "how the nodes had responded when an acquisition round was decided",
+        help: "how the nodes had responded when an acquisition round ended",
     },
     MetricDescription {
         name: "redlock_round_seconds",
         kind: MetricKind::Histogram,
         labels: "",
-        help: "time from a round's first byte to its decision",
+        help: "time from a round's first byte to its end",
     },
     MetricDescription {
         name: "redlock_wait_seconds",

@@ -195,7 +195,8 @@ impl Nodes {
     ///
     /// The wait is extended in two cases, both involving a node that has not responded yet. If that
     /// node's timeout has grown beyond `limit`, the longer timeout applies. If the node had to
-    /// connect or load its script in the meantime, up to `extra` is added.
+    /// connect or load its script in the meantime, up to `extra` is added. Neither applies to a
+    /// [hung minority](Self::lacks_only_hung_nodes).
     pub(crate) async fn wait_with_extendable_limit(
         &self,
         round: &Round,
@@ -212,6 +213,13 @@ impl Nodes {
                 || status.handshake_at.is_some_and(|at| at > started)
         };
         let left = |limit: Duration| limit.saturating_sub(started.elapsed());
+        if until == WaitUntil::DecidedUnlessHung {
+            round.wait_until(WaitUntil::DecidedOrSplit, limit).await;
+            let has_reached = round.state.lock().has_reached(until);
+            if has_reached || self.lacks_only_hung_nodes(round) {
+                return limit;
+            }
+        }
         while !round.wait_until(until, left(limit)).await && !self.lacks_only_hung_nodes(round) {
             if !extra.is_zero() && self.silent_node_statuses(round).any(needed_handshake) {
                 limit = limit.saturating_add(extra.min(CONNECT_GRACE_PERIOD));

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::{Attempt, AttemptPlan};
+use super::Attempt;
 use crate::clock::Moment;
 use crate::failpoint::planted;
 use crate::node::{ConnectionState, NodeStatus, Reply, Request};
@@ -26,7 +26,7 @@ const MAX_GIVING_UP_PERIOD: Duration = Duration::from_secs(2);
 
 impl Attempt<'_> {
     /// Completes when the nodes that have not responded are no longer worth waiting for.
-    pub(super) async fn wait_while_worthwhile(&mut self, plan: AttemptPlan) {
+    pub(super) async fn wait_while_worthwhile(&mut self) {
         let nodes = &self.context.shared.nodes;
         let grace_period = (2 * self.elapsed()).max(MIN_GRACE_PERIOD);
         let is_quick = |node: NodeStatus| {
@@ -37,7 +37,8 @@ impl Attempt<'_> {
             sleep(grace_period).await;
         }
         while !nodes.lacks_only_hung_nodes(&self.round) {
-            if self.should_give_up(plan).await {
+            // Check twice, because the request's time may run out while the nodes are read.
+            if self.may_give_up() && self.is_retry_better().await && self.may_give_up() {
                 self.giving_up_since = Some(self.start_of_giving_up());
                 return;
             }
@@ -45,16 +46,16 @@ impl Attempt<'_> {
         }
     }
 
+    /// Whether the request can afford to give up this attempt.
+    fn may_give_up(&self) -> bool {
+        let now = self.context.shared.nodes.clock.now();
+        self.context.deadline.is_none_or(|deadline| now < deadline)
+            && self.start.since(self.start_of_giving_up()) < MAX_GIVING_UP_PERIOD
+            && !planted("splits-wait-in-full")
+    }
+
     /// Whether a retry on the quick nodes promises more than waiting for the slow ones.
-    async fn should_give_up(&self, plan: AttemptPlan) -> bool {
-        let is_last_attempt =
-            plan.is_non_waiting || plan.time_left.is_some_and(|left| left <= self.elapsed());
-        if is_last_attempt
-            || self.start.since(self.start_of_giving_up()) >= MAX_GIVING_UP_PERIOD
-            || planted("splits-wait-in-full")
-        {
-            return false;
-        }
+    async fn is_retry_better(&self) -> bool {
         let snapshot = self.round.snapshot(self.elapsed());
         let Some(tie) = self.detect_tie(&snapshot) else {
             return false;

@@ -10,7 +10,7 @@ use super::unanswered::UnansweredClaims;
 use crate::error::NodeError;
 
 /// The maximum number of releases kept for an unreachable node. Any further keys are left to expire
-/// with their ttl.
+/// with their ttl, except those of [`UnansweredClaims`].
 const MAX_UNDELIVERED_RELEASES: usize = 16 * 1024;
 
 /// The requests to one node, in order.

@@ -103,3 +103,18 @@ async fn the_next_task_does_not_wait_for_a_release_that_only_a_frozen_node_can_c
     drop(guard);
     let _next = redlock.lock("job").wait(QUICKLY).await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn readers_join_and_leave_without_waiting_for_a_frozen_node_that_has_their_claim() {
+    let nodes = three_nodes();
+    let (redlock, links) = linked_process(&nodes, 1);
+    let rival = process(&nodes[..1], 2).lock("job").await.unwrap();
+    let first = redlock.lock_shared("job").renew(false).await.unwrap();
+    drop(rival);
+    set_round_trip(&links[2..], FROZEN);
+    tokio::join!(redlock.inspect("notice the change"), sleep(SECOND));
+    let began = Instant::now();
+    let _second = redlock.lock_shared("job").await.unwrap();
+    first.release().await.unwrap();
+    assert!(began.elapsed() < QUICKLY, "{:?}", began.elapsed());
+}

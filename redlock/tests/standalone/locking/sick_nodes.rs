@@ -101,7 +101,9 @@ async fn the_next_task_does_not_wait_for_a_release_that_only_a_frozen_node_can_c
     sleep(2 * SECOND).await;
     set_round_trip(&links[2..], FROZEN);
     drop(guard);
-    let _next = redlock.lock("job").wait(QUICKLY).await.unwrap();
+    let began = Instant::now();
+    let _next = redlock.lock("job").await.unwrap();
+    assert!(began.elapsed() < QUICKLY, "{:?}", began.elapsed());
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,6 +6,7 @@ use std::pin::pin;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::PendingRequest;
+use super::backlog::Backlog;
 use super::unanswered::UnansweredClaims;
 use crate::error::NodeError;
 
@@ -69,6 +70,12 @@ impl Inbox {
     /// Queues `requests` for another try, behind the other retries and before all new requests.
     pub(super) fn retry(&mut self, requests: impl IntoIterator<Item = PendingRequest>) {
         self.first.extend(requests);
+    }
+
+    /// Queues the releases of the unanswered claims, now that the node responds again.
+    pub(super) fn retry_unanswered_releases(&mut self, backlog: &Backlog) {
+        let releases = self.unanswered.take_releases();
+        self.retry(releases.map(|release| PendingRequest::without_caller(release, backlog)));
     }
 
     /// Takes the requests that were put back or wait for another try, oldest first.

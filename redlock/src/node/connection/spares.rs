@@ -16,7 +16,8 @@ use tokio::time::{Instant, timeout};
 use super::progress::ConnectStep;
 use super::stall::{SpareRequest, next_spare_at};
 use super::transport::ReadyConnection;
-use super::{ConnectProgress, PendingRequest, Session, SharedState, Transport};
+use super::{CallError, ConnectProgress, PendingRequest, Session, SharedState, Transport};
+use crate::error::FailureKind;
 use crate::node::Request;
 
 const MAX_CONCURRENT_ATTEMPTS: usize = 2;
@@ -134,7 +135,13 @@ impl<S: Session + 'static> SpareConnections<S> {
             let mut connected = opening.await.ok()?;
             if let Some(probe) = probe {
                 let reading = connected.session.call(&[probe], None);
-                reading.await.ok()?;
+                match reading.await {
+                    Ok(_) => {}
+                    // A shard that forbids the key has responded too.
+                    Err(CallError::Rejected(error))
+                        if error.kind() == FailureKind::ForbiddenKey => {}
+                    Err(_) => return None,
+                }
             }
             Some(Spare {
                 connected,

@@ -10,9 +10,12 @@ use super::PendingRequest;
 use crate::failpoint::planted;
 use crate::node::Request;
 
-/// The claims whose acquire or heal got no response on the last connection. The backlog bounds
-/// their number, because nothing is sent during an outage. They do not count as undelivered, so
-/// neither `close` nor the end of the worker waits for them.
+/// The maximum number of claims. The oldest are kept, because a server runs those first.
+const MAX_UNANSWERED_CLAIMS: usize = 16 * 1024;
+
+/// The claims whose acquire or heal got no response, from the last connection or from a cluster's
+/// shard. They do not count as undelivered, so neither `close` nor the end of the worker waits for
+/// them.
 #[derive(Default)]
 pub(super) struct UnansweredClaims {
     /// The value of each claim, and its release once the caller has sent one.
@@ -23,8 +26,10 @@ impl UnansweredClaims {
     /// Notes the claims of those `requests` that can set a key.
     pub(super) fn add(&mut self, requests: &[PendingRequest]) {
         for pending in requests {
-            if let Request::Acquire { claim, .. } | Request::Heal { claim, .. } = &pending.request {
-                self.releases.insert(claim.value().to_owned(), None);
+            if let Request::Acquire { claim, .. } | Request::Heal { claim, .. } = &pending.request
+                && self.releases.len() < MAX_UNANSWERED_CLAIMS
+            {
+                self.releases.entry(claim.value().to_owned()).or_default();
             }
         }
     }

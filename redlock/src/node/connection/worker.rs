@@ -121,10 +121,7 @@ impl<S: Session + 'static> Worker<S> {
                 .eligibility
                 .record_sentinel_primary(&self.state.name, primary, info.as_ref());
         }
-        for release in self.inbox.unanswered.take_releases() {
-            let release = PendingRequest::without_caller(release, &self.state.backlog);
-            self.inbox.retry([release]);
-        }
+        self.inbox.retry_unanswered_releases(&self.state.backlog);
         self.state.record_handshake(&session, info.as_ref());
         Ok(session)
     }

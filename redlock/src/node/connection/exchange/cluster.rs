@@ -47,6 +47,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
             // worker keeps opening spare connections until one can read it.
             self.watched_lane = Some(lane.clone());
             self.state.stall.set_silent_key(first_key(&call));
+            self.inbox.unanswered.add(&call.requests);
             // NOTE: also fail the requests that wait behind this call, instead of sending them. The
             // call that has timed out may still run on the server. If it is the release that
             // precedes a retried acquire, it could run after that acquire and delete its key.
@@ -61,8 +62,10 @@ impl<S: Session + 'static> Exchange<'_, S> {
             return self.dispatch_response(call, response);
         }
         self.note_response_time(call.sent_at.elapsed());
-        self.watched_lane
-            .take_if(|watched_lane| *watched_lane == lane);
+        if self.watched_lane.as_ref() == Some(&lane) {
+            self.watched_lane = None;
+            self.inbox.retry_unanswered_releases(&self.state.backlog);
+        }
         if matches!(response, Err(CallError::Rejected(_))) && call.requests.len() > 1 {
             // Retry each request in a call of its own. One key that is forbidden, in another slot
             // or being moved makes the server reject the whole call before it runs.

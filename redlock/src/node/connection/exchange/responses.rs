@@ -134,6 +134,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         if let Some(release) =
             release.and_then(|release| release.try_postpone_release(&self.state.backlog))
         {
+            self.inbox.unanswered.note_release(&release);
             self.postponed.add(release);
         }
         Ok(())

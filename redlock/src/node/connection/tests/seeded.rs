@@ -205,7 +205,7 @@ impl World {
     /// Checks that `close` would not wait for a server that has been frozen for more than the ttl,
     /// and that all names are granted as soon as it wakes.
     async fn recovers_if_frozen(&self) -> Verdict {
-        let wakes_at = self.server.lock().hangs_until;
+        let wakes_at = self.server.lock().frozen_until;
         if wakes_at < Instant::now() {
             return Ok(());
         }
@@ -221,6 +221,7 @@ impl World {
                 other => return Err(format!("a free name stays blocked: {other:?}")),
             }
         }
+        sleep(REST).await;
         Ok(())
     }
 

@@ -64,9 +64,10 @@ pub(super) struct Server {
     /// The values of the calls that a cluster runs after the client has given up. No client can
     /// keep their order.
     pub(super) late: BTreeSet<String>,
-    /// Until a cluster has run its late calls, no spare connection can read a key. Until a frozen
-    /// server wakes, no handshake ends.
+    /// Until a cluster has run its late calls, no spare connection can read a key.
     pub(super) hangs_until: Instant,
+    /// Until then, no call or handshake gets a response.
+    pub(super) frozen_until: Instant,
     pub(super) connections: usize,
     /// The connections up to this number are closed.
     pub(super) closed: usize,
@@ -89,6 +90,7 @@ impl Server {
             keys: BTreeMap::new(),
             late: BTreeSet::new(),
             hangs_until: Instant::now(),
+            frozen_until: Instant::now(),
             connections: 0,
             closed: 0,
             primary: None,
@@ -236,7 +238,7 @@ impl Link {
     fn freeze_before(&self, requests: Vec<Request>) {
         let server = Arc::clone(&self.server);
         let wakes_at = Instant::now() + 2 * TTL;
-        server.lock().hangs_until = wakes_at;
+        server.lock().frozen_until = wakes_at;
         tokio::spawn(async move {
             sleep_until(wakes_at - Duration::from_millis(1)).await;
             server.lock().keys.clear();
@@ -246,6 +248,12 @@ impl Link {
 
     fn call_cluster(&self, fate: Fate, requests: Vec<Request>) -> Call<Vec<Response>> {
         let server = Arc::clone(&self.server);
+        if server.lock().frozen_until > Instant::now() {
+            return Box::pin(std::future::pending());
+        }
+        if fate == Fate::Frozen {
+            self.freeze_before(requests.clone());
+        }
         if fate == Fate::Silent {
             let values = requests.iter().filter_map(Request::claim);
             let values = values.map(|claim| claim.value().to_owned());
@@ -284,9 +292,9 @@ impl Session for Link {
     async fn handshake(&mut self, _: Option<Duration>) -> Result<Option<NodeInfo>, NodeError> {
         let delay = (self.server.lock().delay)();
         sleep(delay).await;
-        let hangs_until = self.server.lock().hangs_until;
-        if self.server.lock().kind != Kind::Cluster && hangs_until > Instant::now() {
-            sleep_until(hangs_until).await;
+        let frozen_until = self.server.lock().frozen_until;
+        if frozen_until > Instant::now() {
+            sleep_until(frozen_until).await;
         }
         let is_open = self.number > self.server.lock().closed;
         match self.end {

@@ -97,7 +97,7 @@ impl IntoResponse for ApiError {
             RunError::Lock(LockError::Unavailable { .. } | LockError::TimedOut { .. }) => {
                 StatusCode::SERVICE_UNAVAILABLE
             }
-            _ => StatusCode::INTERNAL_SERVER_ERROR, // a retry would fail again, or pay twice
+            _ => StatusCode::INTERNAL_SERVER_ERROR, // after a lost lease, a retry could pay twice
         };
         status.into_response()
     }

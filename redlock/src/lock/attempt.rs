@@ -307,12 +307,15 @@ impl Attempt<'_> {
         let wait = |until| nodes.wait_with_extendable_limit(&round, until, started, limit, extra);
         let mut snapshot = round.snapshot(wait(WaitUntil::DecidedOrSplit).await);
         if snapshot.tally.outcome() == VoteOutcome::Pending && snapshot.tally.has_quorum_voted() {
-            snapshot = round.snapshot(tokio::select! {
-                biased;
-                applied_limit = wait(WaitUntil::Decided) => applied_limit,
-                // Box this rare case, so that it does not enlarge the future of every attempt.
-                () = Box::pin(self.wait_while_worthwhile()) => limit,
+            // Box this rare case, so that it does not enlarge the future of every attempt.
+            let waiting = Box::pin(async {
+                tokio::select! {
+                    biased;
+                    applied_limit = wait(WaitUntil::Decided) => applied_limit,
+                    () = self.wait_while_worthwhile() => limit,
+                }
             });
+            snapshot = round.snapshot(waiting.await);
         }
         if snapshot.tally.outcome() == VoteOutcome::Lost
             && let Some(until) = self.votes_needed_to_explain(&snapshot, plan)

@@ -150,7 +150,10 @@ impl Race<'_> {
                 };
                 match result {
                     Ok(guard) => self.hold(&who, guard).await,
-                    Err(error) if waits => self.record.violated(format!("{who}: {error}")),
+                    Err(error) if waits => {
+                        self.check_time_free();
+                        self.record.violated(format!("{who}: {error}"));
+                    }
                     Err(error) => self.record.refused(&who, &error),
                 }
             }
@@ -174,23 +177,29 @@ impl Race<'_> {
         }
     }
 
-    /// Checks how long the lock was free, and works for a round trip.
-    async fn hold(&self, who: &str, guard: Guard) {
+    /// Checks that the lock, if nobody holds it, has not been free for too long.
+    fn check_time_free(&self) {
         let free_for = self.free_since.get().elapsed();
-        let round_trips = free_for.div_duration_f64(self.round_trip);
-        self.record.note(format!("{who} has the lock"));
-        let is_first = self.winners.replace(self.winners.get() + 1) == 0;
-        let was_free = self.holders.replace(self.holders.get() + 1) == 0;
-        let poll = if is_first { Duration::ZERO } else { POLL };
-        if was_free && free_for > BOUND * self.round_trip + poll {
+        let has_had_winner = self.winners.get() > 0;
+        let poll = if has_had_winner { POLL } else { Duration::ZERO };
+        if self.holders.get() == 0 && free_for > BOUND * self.round_trip + poll {
             self.record.violated(format!(
-                "the lock stays free for {round_trips:.0} round trips of {:?}",
+                "the lock stays free for {:.0} round trips of {:?}",
+                free_for.div_duration_f64(self.round_trip),
                 self.round_trip
             ));
         }
-        if is_first && round_trips > 3.0 {
+    }
+
+    /// Checks how long the lock was free, and works for a round trip.
+    async fn hold(&self, who: &str, guard: Guard) {
+        self.record.note(format!("{who} has the lock"));
+        self.check_time_free();
+        if self.winners.get() == 0 && self.free_since.get().elapsed() > 3 * self.round_trip {
             self.record.met("race with a tie");
         }
+        self.winners.set(self.winners.get() + 1);
+        self.holders.set(self.holders.get() + 1);
         sleep(self.round_trip).await;
         self.record.note(format!("{who} leaves"));
         drop(guard);

@@ -75,7 +75,7 @@ impl Inbox {
     /// Queues the releases of the unanswered claims, now that the node responds again.
     pub(super) fn retry_unanswered_releases(&mut self, backlog: &Backlog) {
         let releases = self.unanswered.take_releases();
-        self.retry(releases.map(|release| PendingRequest::without_caller(release, backlog)));
+        self.retry(releases.map(|release| PendingRequest::kept(release, backlog)));
     }
 
     /// Takes the requests that were put back or wait for another try, oldest first.

@@ -38,6 +38,8 @@ enum SendReason {
     Retry,
     /// The request is a release that goes before a retried acquire, and must never come after it.
     Undo,
+    /// The request is the release of an [unanswered](super::unanswered) claim.
+    Kept,
 }
 
 impl PendingRequest {
@@ -50,6 +52,14 @@ impl PendingRequest {
     pub(super) fn without_caller(request: Request, backlog: &Backlog) -> Self {
         let slot = backlog.slots(&request).try_take();
         Self::from_parts(request, None, slot)
+    }
+
+    /// Creates the request for a `release` that was kept until the node is back.
+    pub(super) fn kept(release: Request, backlog: &Backlog) -> Self {
+        Self {
+            purpose: SendReason::Kept,
+            ..Self::without_caller(release, backlog)
+        }
     }
 
     fn from_parts(request: Request, responder: Option<Responder>, slot: Option<Slot>) -> Self {
@@ -71,6 +81,10 @@ impl PendingRequest {
 
     pub(super) fn is_undo(&self) -> bool {
         self.purpose == SendReason::Undo
+    }
+
+    pub(super) fn is_kept(&self) -> bool {
+        self.purpose == SendReason::Kept
     }
 
     /// Responds to the caller, if one still waits.

@@ -50,4 +50,17 @@ impl UnansweredClaims {
     pub(super) fn take_releases(&mut self) -> impl Iterator<Item = Request> + use<> {
         std::mem::take(&mut self.releases).into_values().flatten()
     }
+
+    /// Takes the kept releases back out of `requests`, which a shard has left unanswered. A cluster
+    /// gets all its releases whenever any shard is back, although theirs may still hang.
+    pub(super) fn take_back_releases(&mut self, requests: &mut Vec<PendingRequest>) {
+        for release in requests.extract_if(.., |pending| pending.is_kept()) {
+            if let Some(claim) = release.request.claim()
+                && self.releases.len() < MAX_UNANSWERED_CLAIMS
+            {
+                let value = claim.value().to_owned();
+                self.releases.insert(value, Some(release.request));
+            }
+        }
+    }
 }

@@ -59,6 +59,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
             let waiting = self.lanes.close(&lane).into_iter();
             call.requests
                 .extend(waiting.filter_map(|pending| self.filter_sendable(pending)));
+            self.inbox.unanswered.take_back_releases(&mut call.requests);
             return self.dispatch_response(call, response);
         }
         self.note_response_time(call.sent_at.elapsed());

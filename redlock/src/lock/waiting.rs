@@ -77,7 +77,7 @@ struct WaitingTask<'a> {
     choices: &'a [AttemptContext<'a>],
     /// The marks that keep new readers out, keyed by the index of the choice.
     marks: BTreeMap<usize, WriterMark<'a>>,
-    /// The tie that each choice's last attempt ended in, if any, keyed by the index of the choice.
+    /// Each choice's latest tie, if any, keyed by the index of the choice.
     ties: BTreeMap<usize, Tie>,
     tickets: Tickets<'a>,
     last_error: Option<LockError>,
@@ -139,12 +139,14 @@ impl WaitingTask<'_> {
         number: usize,
         mut failure: AttemptFailure,
     ) -> Result<(), LockError> {
-        let earlier = match &failure.retry_hints.tie {
-            Some(tie) => self.ties.insert(number, tie.clone()),
-            None => self.ties.remove(&number),
-        };
-        if let Some(earlier) = earlier {
-            self.choices[number].compare_with_earlier_tie(&mut failure, &earlier);
+        if let Some(tie) = &failure.retry_hints.tie {
+            if let Some(earlier) = self.ties.insert(number, tie.clone()) {
+                self.choices[number].compare_with_earlier_tie(&mut failure, &earlier);
+            }
+        } else if let Some(earlier) = self.ties.get_mut(&number) {
+            // Remember the tie's values. If a slow node has shown that they belong to a holder, the
+            // next attempt must not mistake them for a rival's again, and restart the backoff.
+            earlier.giving_up_since = None;
         }
         tracing::debug!(error = %failure.error, "attempt failed");
         // A reader can be blocked by readers too, after an operator has run `PERSIST` on their key.

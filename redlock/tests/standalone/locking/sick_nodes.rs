@@ -120,3 +120,15 @@ async fn readers_join_and_leave_without_waiting_for_a_frozen_node_that_has_their
     first.release().await.unwrap();
     assert!(began.elapsed() < QUICKLY, "{:?}", began.elapsed());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_waiter_backs_off_behind_a_holder_whose_quorum_includes_a_distant_node() {
+    let nodes = three_nodes();
+    let _holder = process(&nodes[1..], 2).lock("job").await.unwrap();
+    let (redlock, links) = linked_process(&nodes, 1);
+    set_round_trip(&links[2..], millis(20));
+    redlock.lock("job").wait(20 * SECOND).await.unwrap_err();
+    // After the first few pauses, each lasts at least half a second.
+    let attempts = nodes[0].counts().grants;
+    assert!(attempts < 45, "{attempts} attempts");
+}

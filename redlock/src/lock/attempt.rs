@@ -38,7 +38,7 @@ pub(super) struct AttemptContext<'a> {
     owner: Option<&'a str>,
     /// When the request stops waiting, which is at its start if it does not wait at all.
     deadline: Option<Moment>,
-    /// The latest tie in which one of a waiting request's attempts has ended.
+    /// A waiting request's latest tie, even if other failures have followed it.
     pub(super) earlier_tie: Option<&'a Tie>,
 }
 

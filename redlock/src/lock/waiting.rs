@@ -144,8 +144,8 @@ impl WaitingTask<'_> {
                 self.choices[number].compare_with_earlier_tie(&mut failure, &earlier);
             }
         } else if let Some(earlier) = self.ties.get_mut(&number) {
-            // Remember the tie's values. If a slow node has shown that they belong to a holder, the
-            // next attempt must not mistake them for a rival's again, and restart the backoff.
+            // This attempt did not give up. The task still keeps the tie, whose values may be a
+            // holder's. Otherwise it would take them for a new rival's and restart its backoff.
             earlier.giving_up_since = None;
         }
         tracing::debug!(error = %failure.error, "attempt failed");

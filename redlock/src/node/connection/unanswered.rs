@@ -51,8 +51,8 @@ impl UnansweredClaims {
         std::mem::take(&mut self.releases).into_values().flatten()
     }
 
-    /// Takes the kept releases back out of `requests`, which a shard has left unanswered. A cluster
-    /// gets all its releases whenever any shard is back, although theirs may still hang.
+    /// Takes back the kept releases among `requests`, which a shard has left unanswered. The worker
+    /// sends all kept releases when any shard recovers, so some may go to a shard that still hangs.
     pub(super) fn take_back_releases(&mut self, requests: &mut Vec<PendingRequest>) {
         for release in requests.extract_if(.., |pending| pending.is_kept()) {
             if let Some(claim) = release.request.claim()

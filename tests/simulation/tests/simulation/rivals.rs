@@ -177,7 +177,7 @@ impl Race<'_> {
         }
     }
 
-    /// Checks that the lock, if nobody holds it, has not been free for too long.
+    /// Records a violation if the rivals have left the lock free for too long.
     fn check_time_free(&self) {
         let free_for = self.free_since.get().elapsed();
         let has_had_winner = self.winners.get() > 0;

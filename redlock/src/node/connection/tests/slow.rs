@@ -1,4 +1,4 @@
-//! A server that is slow, or a cluster with a frozen shard.
+//! A node that responds late: within the node timeout, or only after a long freeze.
 
 use std::time::Duration;
 

@@ -131,4 +131,8 @@ async fn a_waiter_backs_off_behind_a_holder_whose_quorum_includes_a_distant_node
     // After the first few pauses, each lasts at least half a second.
     let attempts = nodes[0].counts().grants;
     assert!(attempts < 45, "{attempts} attempts");
+    // A waiter that has seen the holder makes no last attempt when its time is over.
+    let began = Instant::now();
+    redlock.lock("job").wait(millis(120)).await.unwrap_err();
+    assert!(began.elapsed() < millis(130), "{:?}", began.elapsed());
 }

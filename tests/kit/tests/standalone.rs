@@ -2,5 +2,6 @@
 
 mod child;
 mod eventually;
+mod galera;
 mod port;
 mod proxy;

@@ -222,7 +222,7 @@ async fn check_dependency(
 /// Returns the number of voting lock nodes and the quorum, plus a fault if too few vote. Returns
 /// `None` if this instance needs no locks.
 async fn check_lock_nodes_if_used(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
-    if instance.kind() != RepositoryKind::Redlock
+    if instance.kind() == RepositoryKind::RowLock
         || matches!(instance.config().locks, LockSource::None)
     {
         return None;

@@ -1,40 +1,37 @@
 //! The sync task: it writes the orders of the stream to the database, and updates Redis.
 //!
 //! Orders are written through the normal repository, with their own request ids. So each is written
-//! only once, even if several instances try. The lease only avoids duplicate work.
+//! only once, even if several instances try: a transaction locks the order's rows before it looks
+//! for the id in the log, and replays a logged order in any epoch. The `election` only avoids
+//! duplicate work.
 //!
 //! The task may have read an order just before Redis lost it. If the record has a new epoch by
 //! then, the task drops the order, because Redis may have sold its units again.
+
+mod election;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use redlock::{Guard, Redlock};
+use redlock::Redlock;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
+use self::election::SyncElection;
 use super::order::{PlacedOrder, StreamId};
 use super::redis::{ResidentRedis, WrittenOrRejectedOrder};
 use super::request::is_final_rejection;
 use crate::domain::code::Code;
 use crate::domain::operation::StockKey;
-use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, RequestId, ResidentAccess};
-use crate::domain::unit_of_work::Rejection;
+use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::error_chain::chain;
 use crate::failpoint::planted;
 use crate::metrics::RepositoryMetrics;
 use crate::repository::error::RepositoryError;
 use crate::repository::{Redlocked, StockRepository as _};
 use crate::store::conflict::ConflictCause;
-
-/// The lock whose holder writes the orders to the database.
-const SYNC_LOCK_NAME: &str = "lock:product_stock:resident:sync";
-
-/// How long the lease lasts unless it is renewed. If its instance dies, another one writes orders
-/// after this time.
-const SYNC_LEASE_TTL: Duration = Duration::from_secs(2);
 
 /// The maximum number of orders that one round reads from the stream and writes.
 const MAX_ORDERS_PER_ROUND: usize = 1_000;
@@ -47,9 +44,6 @@ const STREAM_POLL_INTERVAL_WITH_WAITERS: Duration = Duration::from_millis(2);
 
 /// The pause after a round has failed.
 const ERROR_RETRY_DELAY: Duration = Duration::from_millis(200);
-
-/// How often the task asks for the lease while another instance has it.
-const LEASE_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long an order waits for its record. If the record is stuck, the other orders proceed and
 /// this one is retried later.
@@ -173,7 +167,12 @@ impl WriteBackTask {
 
     /// Writes orders until it is stopped.
     pub(super) async fn run(self: Arc<Self>) {
-        let (mut state, mut has_failed) = (WriteBackState::default(), false);
+        let mut state = WriteBackState {
+            election: SyncElection::new(self.redlock.clone()),
+            waiting_since: None,
+            is_draining: false,
+        };
+        let mut has_failed = false;
         while !self.stop.is_cancelled() {
             let outcome = self.write_due_orders(&mut state).await;
             if let Err(error) = &outcome {
@@ -185,7 +184,7 @@ impl WriteBackTask {
                 }
                 // Release the lease, so that another instance can write the orders. That instance
                 // may still reach the database.
-                state.release_lease().await;
+                state.election.release_lease().await;
             }
             has_failed = outcome.is_err();
             let pause = match outcome {
@@ -200,7 +199,7 @@ impl WriteBackTask {
                 () = self.stop.cancelled() => {}
             }
         }
-        state.release_lease().await;
+        state.election.release_lease().await;
     }
 
     fn has_waiters(&self) -> bool {
@@ -222,29 +221,45 @@ impl WriteBackTask {
                 // The orders are not due yet, because the configured `lag` lets them wait in Redis.
                 // Meanwhile release the lease that makes this instance their writer, because
                 // another instance may need to write them sooner.
-                state.release_lease().await;
+                state.election.release_lease().await;
             }
             return Ok(false);
         }
-        // Normally only the instance with the lease writes orders to the database. While Redis is
-        // out of memory (`is_draining`), write without the lease, because a full Redis that also
-        // serves the locks cannot grant it. That is safe: request ids keep an order from being
-        // written twice, and the lease only avoids duplicate work.
-        let is_writer = state.try_acquire_lease(&self.redlock).await || state.is_draining;
-        if !is_writer && !self.has_waiters() {
+        // While Redis is out of memory (`is_draining`), write without the lease, because a full
+        // Redis that also serves the locks cannot grant it.
+        let should_write = state.election.should_write().await || state.is_draining;
+        let orders = if should_write || self.has_waiters() {
+            self.read_and_publish_oldest_orders(at).await?
+        } else {
+            self.redis.oldest_orders(1).await?.into()
+        };
+        let Some(oldest) = orders.first() else {
+            return Ok(false);
+        };
+        if !should_write {
+            let now = Instant::now();
+            state.election.note_oldest_order(oldest.stream_id, now);
             return Ok(false);
         }
+        if planted("resident-kept-out") {
+            return Ok(false);
+        }
+        self.meters.batch_sizes.record(orders.len() as f64);
+        self.write_orders(&orders, &mut state.election).await?;
+        Ok(true)
+    }
+
+    /// Reads the orders for a round that began `at` this time, and shows them to waiting callers.
+    async fn read_and_publish_oldest_orders(
+        &self,
+        at: Instant,
+    ) -> Result<Arc<[PlacedOrder]>, RepositoryError> {
         let orders: Arc<[_]> = self.redis.oldest_orders(MAX_ORDERS_PER_ROUND).await?.into();
         self.unwritten.send_replace(UnwrittenOrders {
             at: Some(at),
             orders: orders.clone(),
         });
-        if orders.is_empty() || !is_writer || planted("resident-kept-out") {
-            return Ok(false);
-        }
-        self.meters.batch_sizes.record(orders.len() as f64);
-        self.write_orders(&orders).await?;
-        Ok(true)
+        Ok(orders)
     }
 
     /// Whether orders have waited long enough, or a caller waits for them, or there are too many.
@@ -259,12 +274,22 @@ impl WriteBackTask {
 
     /// Writes orders to the database. Each order that is now written or was rejected is removed
     /// from the stream.
-    async fn write_orders(&self, orders: &[PlacedOrder]) -> Result<(), RepositoryError> {
+    async fn write_orders(
+        &self,
+        orders: &[PlacedOrder],
+        election: &mut SyncElection,
+    ) -> Result<(), RepositoryError> {
+        let outcomes = join_all(orders.iter().map(|order| self.write_order(order))).await;
+        // Look only at the oldest order. Two instances may each write a part of the others, and
+        // then both would stand down.
+        if matches!(outcomes.first(), Some(Ok((Some(answer), _))) if answer.replayed) {
+            election.stand_down();
+        }
         let (mut records, mut settled, mut failure) = (Vec::new(), Vec::new(), None);
-        for outcome in join_all(orders.iter().map(|order| self.write_order(order))).await {
+        for outcome in outcomes {
             match outcome {
-                Ok((after, order)) => {
-                    records.extend(after);
+                Ok((answer, order)) => {
+                    records.extend(answer.into_iter().flat_map(|answer| answer.records));
                     settled.push(order);
                 }
                 Err(error) => failure = Some(error),
@@ -281,25 +306,25 @@ impl WriteBackTask {
         failure.map_or(Ok(()), Err)
     }
 
-    /// Writes one order. Returns its updated records, and its stream id with the reason if it was
-    /// rejected.
+    /// Writes one order. Returns the database's response if the order is in the log now, and its
+    /// stream id with the reason if it was rejected.
     async fn write_order(
         &self,
         order: &PlacedOrder,
-    ) -> Result<(Vec<StockRecord>, WrittenOrRejectedOrder), RepositoryError> {
+    ) -> Result<(Option<Answer>, WrittenOrRejectedOrder), RepositoryError> {
         let stream_id = order.stream_id;
         let reason = match &order.request {
-            _ if planted("resident-orders-dropped") => return Ok((Vec::new(), (stream_id, None))),
+            _ if planted("resident-orders-dropped") => return Ok((None, (stream_id, None))),
             None => "the entry cannot be read".to_owned(),
             Some(request) => match self.apply_with_new_id_if_taken(stream_id, request).await {
-                Ok(records) => return Ok((records, (stream_id, None))),
+                Ok(answer) => return Ok((answer, (stream_id, None))),
                 Err(error) if is_final_rejection(&error) => error.to_string(),
                 Err(error) => return Err(error),
             },
         };
         tracing::error!(place = %stream_id, reason, "the database rejected an accepted order; run `stock reconcile` for details");
         self.meters.diverged.increment(1);
-        Ok((Vec::new(), (stream_id, Some(reason))))
+        Ok((None, (stream_id, Some(reason))))
     }
 
     /// Applies an order. If another request has taken its id in the meantime, the order gets a new
@@ -308,7 +333,7 @@ impl WriteBackTask {
         &self,
         stream_id: StreamId,
         request: &Request,
-    ) -> Result<Vec<StockRecord>, RepositoryError> {
+    ) -> Result<Option<Answer>, RepositoryError> {
         match self.apply_order_unless_stale(stream_id, request).await {
             Err(error) if error.code() == Code::RequestConflict => {
                 let logged_as = RequestId::new_unchecked(format!("resident:{stream_id}"));
@@ -325,16 +350,16 @@ impl WriteBackTask {
         }
     }
 
-    /// Applies an order, and returns its records. Drops the order if the stream no longer has it
-    /// and one of its records has a new epoch, because Redis may have sold its units again.
+    /// Applies an order. Drops it and returns `None` if the stream no longer has it and one of its
+    /// records has a new epoch, because Redis may have sold its units again.
     async fn apply_order_unless_stale(
         &self,
         stream_id: StreamId,
         request: &Request,
-    ) -> Result<Vec<StockRecord>, RepositoryError> {
+    ) -> Result<Option<Answer>, RepositoryError> {
         match self.db_repository.apply(request.clone()).await {
             Err(RepositoryError::Rejected(Rejection::Resident { .. })) => {}
-            outcome => return Ok(outcome?.records),
+            outcome => return outcome.map(Some),
         }
         // The database has rejected the order, because one of its records was loaded into Redis
         // again, under a new epoch, since the order was placed. If Redis still has the order, as
@@ -351,50 +376,19 @@ impl WriteBackTask {
             let mut request = request.clone();
             let epochs = rows.iter().filter_map(|row| row.resident_epoch);
             request.resident_access = ResidentAccess::InEpochs(epochs.collect());
-            return Ok(self.db_repository.apply(request).await?.records);
+            return self.db_repository.apply(request).await.map(Some);
         }
         tracing::warn!(request_id = %request.request_id, "Redis has lost an accepted order, so the order will not be written to the database");
-        Ok(Vec::new())
+        Ok(None)
     }
 }
 
 /// What the task keeps from one round to the next.
-#[derive(Default)]
 struct WriteBackState {
-    lease: Option<Guard>,
-    /// When the task last tried to get the lease.
-    tried_at: Option<Instant>,
+    election: SyncElection,
     /// The time since which the stream has had orders waiting.
     waiting_since: Option<Instant>,
     /// Whether Redis has run out of memory since the stream was last empty. If so, orders are
     /// written without waiting for the lag.
     is_draining: bool,
-}
-
-impl WriteBackState {
-    /// Tries to acquire the lease if necessary, and returns whether this instance holds it.
-    async fn try_acquire_lease(&mut self, redlock: &Redlock) -> bool {
-        let is_held = self.lease.as_ref().is_some_and(|lease| lease.is_valid());
-        if !is_held
-            && self
-                .tried_at
-                .is_none_or(|at| at.elapsed() >= LEASE_RETRY_INTERVAL)
-        {
-            self.lease = redlock
-                .try_lock(SYNC_LOCK_NAME)
-                .ttl(SYNC_LEASE_TTL)
-                .await
-                .ok();
-            self.tried_at = Some(Instant::now());
-        }
-        self.lease.as_ref().is_some_and(|lease| lease.is_valid())
-    }
-
-    async fn release_lease(&mut self) {
-        self.tried_at = None;
-        if let Some(lease) = self.lease.take() {
-            // Ignore a failed release, because the lease expires by itself.
-            let _ = lease.release().await;
-        }
-    }
 }

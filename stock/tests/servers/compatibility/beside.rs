@@ -8,7 +8,7 @@ use releases::programs;
 use releases::script::{change, create, get, order, post, with};
 use releases::site::{Instance, Servers, Site};
 use serde_json::{Value, json};
-use testkit::eventually;
+use testkit::{RedisServer, eventually};
 
 use super::orders::{line, units, unknown};
 use super::stock;
@@ -173,6 +173,50 @@ async fn waiting_resident_orders_survive_an_upgrade_and_a_rollback() -> anyhow::
         .await?;
     assert_eq!(record["available_stock"], 0);
     assert_eq!(record["locked_stock"], 10);
+    Ok(())
+}
+
+/// The release keeps writing orders until its lease ends, and depends on the present version after
+/// that.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn old_and_new_resident_instances_take_payments_without_a_quorum() -> anyhow::Result<()> {
+    const ORDERS: usize = 160;
+    // This release keeps its orders in a journal.
+    if is_cbd55d1()? {
+        return Ok(());
+    }
+    let (site, node) = (
+        Site::start(Servers::MariaDb).await?,
+        RedisServer::start().await?,
+    );
+    let flags = ["--repository", "resident", "--redlock-nodes", &node.url()];
+    let old = site.serve(&programs::of_release("stock")?, &flags).await?;
+    old.expect(&create("1/0", 1, ORDERS as u64)).await?;
+    let instances = [old, site.serve(stock(), &flags).await?];
+    let buy = async |number: usize| {
+        let name = number.to_string();
+        let [lock, payment] = ["lock", "reserve"].map(|operation| {
+            order(
+                &format!("{name}-{operation}"),
+                &format!("1/0/{operation}"),
+                1,
+                &name,
+            )
+        });
+        instances[number % 2].expect(&lock).await?;
+        instances[number / 2 % 2].expect(&payment).await
+    };
+    buy(0).await?;
+    node.kill().await?;
+    for first in (1..ORDERS).step_by(16) {
+        try_join_all((first..ORDERS).take(16).map(buy)).await?;
+    }
+    let record = instances[1].expect(&get("/v1/stocks/1/0")).await?;
+    assert_eq!(record["reserved_stock"], ORDERS);
+    assert_eq!(record["version"], 2 * ORDERS);
+    site.expect(stock(), &["reconcile", "--redlock-nodes", &node.url()])
+        .await?;
     Ok(())
 }
 

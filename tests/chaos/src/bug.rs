@@ -1,7 +1,7 @@
 //! The bugs that can be planted in child processes.
 
 /// Failpoints of `redlock` and `stock`, and a bug of a client that uses another lock library.
-pub const BUGS: [&str; 29] = [
+pub const BUGS: [&str; 30] = [
     "any-cluster-trusted",
     "changes-gaps-forgotten",
     "foreign-writes-blindly",
@@ -23,6 +23,7 @@ pub const BUGS: [&str; 29] = [
     "redlocked-lost-commit-answered",
     "redlocked-stalls",
     "replicas-not-checked",
+    "resident-never-stands-in",
     "resident-orders-dropped",
     "sentinels-asked-once",
     "service-leaks-connections",

@@ -9,6 +9,7 @@ mod losses;
 mod negative;
 mod once;
 mod order;
+mod payments;
 pub(crate) mod recovery;
 mod stale;
 mod sums;
@@ -50,6 +51,8 @@ pub(crate) enum Invariant {
     RealTimeOrder,
     /// Work continues, and throughput recovers soon after the last fault.
     Recovery,
+    /// Payments are taken while the lock nodes have no quorum.
+    Payments,
     /// New readers do not keep a writer waiting for ever.
     Writers,
 }
@@ -71,6 +74,7 @@ impl Invariant {
             Self::Checkout => "checkouts do what the manual says",
             Self::RealTimeOrder => "real time agrees with versions",
             Self::Recovery => "work goes on",
+            Self::Payments => "payments go on without a quorum",
             Self::Writers => "waiting writers are served",
         }
     }
@@ -91,6 +95,7 @@ impl Invariant {
             Self::Checkout => checkout::check(history),
             Self::RealTimeOrder => order::check(history),
             Self::Recovery => recovery::check(history),
+            Self::Payments => payments::check(history),
             Self::Writers => writers::check(history),
         }
     }

@@ -14,7 +14,7 @@ use crate::client::Event;
 use crate::clock::{Nanos, now};
 
 pub(crate) use self::locks::{Heard, Locks};
-pub(crate) use self::stock::{Asked, Held, Logged, Op, Stored, Told, Verdict};
+pub(crate) use self::stock::{Asked, Held, Logged, Op, Stored, TEMPORARY_ERRORS, Told, Verdict};
 
 /// A fault, from just before its start to just after its end.
 #[derive(Debug, Clone, PartialEq, Serialize)]

@@ -1,8 +1,10 @@
 //! Faults of a lock node, as a process or in a container.
 
+use std::iter;
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
+use futures_util::TryFutureExt as _;
+use futures_util::future::{BoxFuture, try_join_all};
 use testkit::{RedisServer, Restart};
 
 use super::Fault;
@@ -84,5 +86,37 @@ impl Fault for NodeFault {
             }
             _ => Ok(()),
         }
+    }
+}
+
+/// The name of a [`QuorumLoss`].
+pub(crate) const NO_QUORUM: &str = "lock nodes without a quorum";
+
+/// A majority of the lock nodes fails: the first one hangs, and the others are dead.
+#[derive(Debug)]
+pub(crate) struct QuorumLoss(Vec<NodeFault>);
+
+impl QuorumLoss {
+    pub(crate) fn new(nodes: &[Arc<Node>]) -> Self {
+        let hows = iter::once(How::Stop).chain(iter::repeat(How::KillAndReturn));
+        let majority = nodes[..=nodes.len() / 2].iter().cloned();
+        let faults = majority
+            .zip(hows)
+            .map(|(node, how)| NodeFault { node, how });
+        Self(faults.collect())
+    }
+}
+
+impl Fault for QuorumLoss {
+    fn name(&self) -> String {
+        NO_QUORUM.to_owned()
+    }
+
+    fn inject(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        Box::pin(try_join_all(self.0.iter().map(Fault::inject)).map_ok(drop))
+    }
+
+    fn undo(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        Box::pin(try_join_all(self.0.iter().map(Fault::undo)).map_ok(drop))
     }
 }

@@ -6,6 +6,17 @@ use testkit::{Row, SqlServer};
 use crate::clock::Nanos;
 use crate::instance::{Checkout, Key, Levels, Line, Part, WholeOrder};
 
+/// Errors that are temporary. Nothing has changed after them.
+pub(crate) const TEMPORARY_ERRORS: [&str; 7] = [
+    "lock_contended",
+    "locks_unavailable",
+    "lease_lost",
+    "stale_fence",
+    "overloaded",
+    "store_unavailable",
+    "store_conflict",
+];
+
 /// The request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Asked {

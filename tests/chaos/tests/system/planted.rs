@@ -221,6 +221,17 @@ async fn chaos_catches_dropped_orders_even_when_redis_also_loses_data() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn chaos_catches_resident_orders_that_wait_for_a_quorum() {
+    let invariant = "payments go on without a quorum";
+    caught(
+        "resident-never-stands-in",
+        "stock-no-quorum-resident",
+        invariant,
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn chaos_catches_a_response_sent_before_the_commit() {
     // Without HTTP, because a service cannot respond without a record, and buyers would retry for a
     // long time.

@@ -30,6 +30,8 @@ scenarios! {
     stock_orders_resident: "stock-orders-resident",
     stock_resident: "stock-resident",
     stock_forgetful: "stock-forgetful",
+    stock_no_quorum: "stock-no-quorum",
+    stock_no_quorum_resident: "stock-no-quorum-resident",
     stock_new_nodes: "stock-new-nodes",
     stock_writer: "stock-writer",
     stock_paused: "stock-paused",

@@ -1,6 +1,7 @@
 //! The scenarios of stock.
 
 mod new_nodes;
+mod no_quorum;
 mod plans;
 mod writer;
 
@@ -14,8 +15,8 @@ use super::{anywhere, containers};
 use crate::faults::clock;
 use crate::instance::Kind;
 use crate::invariants::Invariant::{
-    self, Checkout, ExactlyOnce, Holds, Losses, NothingNegative, OrdersOnce, RealTimeOrder,
-    Recovery, StaleWrites, Sums, WholeOrders,
+    self, Checkout, ExactlyOnce, Holds, Losses, NothingNegative, OrdersOnce, Payments,
+    RealTimeOrder, Recovery, StaleWrites, Sums, WholeOrders,
 };
 use crate::plan::Step;
 
@@ -310,7 +311,8 @@ pub(super) fn all() -> Vec<Scenario> {
             holds: FORGETTING,
             ..scenario(
                 "stock-forgetful",
-                "orders are taken in a Redis that forgets: lost is what was answered a moment before, and nothing else",
+                "orders are taken in a Redis that forgets: lost is what was answered a moment before, and nothing else. At first, \
+                 the lock nodes have no quorum",
                 13,
                 StockStage {
                     levels: Some(Servers::Forgetful),
@@ -320,6 +322,51 @@ pub(super) fn all() -> Vec<Scenario> {
                 },
             )
         },
+        Scenario {
+            holds: &[
+                StaleWrites,
+                NothingNegative,
+                Sums,
+                ExactlyOnce,
+                Holds,
+                Payments,
+                Recovery,
+            ],
+            ..scenario(
+                "stock-no-quorum",
+                "orders are paid at an instance with leases and one with row locks, while the lock nodes have no quorum",
+                10,
+                StockStage {
+                    nodes: 3,
+                    instances: &[SERVICE, Instance::Service("row-lock")],
+                    opening: 500,
+                    work: Work::Orders,
+                    ..services(no_quorum::plan)
+                },
+            )
+        },
+        whole_orders(
+            "stock-no-quorum-resident",
+            "whole orders are paid at two resident instances, while the lock nodes have no quorum",
+            10,
+            &[
+                StaleWrites,
+                NothingNegative,
+                Sums,
+                OrdersOnce,
+                Holds,
+                WholeOrders,
+                Payments,
+                Recovery,
+            ],
+            StockStage {
+                nodes: 3,
+                records: 16,
+                levels: Some(Servers::Durable),
+                instances: &[RESIDENT, RESIDENT],
+                ..services(no_quorum::plan)
+            },
+        ),
         scenario(
             "stock-new-nodes",
             "two `stock serve` move to three other lock nodes one after another, so that both hold the same locks for a while",

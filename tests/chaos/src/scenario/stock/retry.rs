@@ -9,24 +9,13 @@ use tokio::time::{Instant, sleep};
 use super::Counter;
 use crate::clock::now;
 use crate::instance::{Outcome, Question};
-use crate::record::{Asked, Op, Told, Verdict};
+use crate::record::{Asked, Op, TEMPORARY_ERRORS, Told, Verdict};
 
 /// How long a buyer waits for one answer.
 const PATIENCE: Duration = Duration::from_secs(6);
 
 /// How long a buyer repeats a request without an answer.
 const PERSISTENCE: Duration = Duration::from_secs(20);
-
-/// Errors that are temporary. Nothing has changed after them.
-const PASSING: [&str; 7] = [
-    "lock_contended",
-    "locks_unavailable",
-    "lease_lost",
-    "stale_fence",
-    "overloaded",
-    "store_unavailable",
-    "store_conflict",
-];
 
 /// Repeats a request until there is a definite answer, or no use in asking. It goes to the counter
 /// `first` first.
@@ -44,7 +33,7 @@ pub(super) async fn carry_through(
     let until = Instant::now() + PERSISTENCE;
     let (mut attempts, mut counter) = (0, first);
     let is_checkout = matches!(question, Question::Checkout(_));
-    let is_temporary = |code: &str| PASSING.contains(&code);
+    let is_temporary = |code: &str| TEMPORARY_ERRORS.contains(&code);
     // An attempt without a response may still wait in the queue of a paused instance.
     let mut is_in_doubt = false;
     let verdict = loop {

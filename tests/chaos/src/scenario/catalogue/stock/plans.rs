@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::SECOND;
+use super::{SECOND, no_quorum};
 use crate::faults::Fault;
 use crate::faults::client::{How as MemberHow, Member, MemberFault};
 use crate::faults::clock::{ClockFault, Push};
@@ -193,6 +193,7 @@ pub(super) fn forgetful(world: &StockWorld, seed: u64, length: Duration) -> Vec<
             at: step.at + quiet,
             ..step
         })
+        .chain([no_quorum::outage(world, length, length / 2)])
         .collect()
 }
 

@@ -17,7 +17,9 @@ use crate::error_chain::chain;
 use crate::instance::{Instance, LockSource};
 use crate::repository::RepositoryError;
 use crate::settings::RepositoryKind;
+use crate::store::error::SQLITE_ACCESS_ADVICE;
 use crate::store::grants::{GRANTS_FOR_BACKGROUND_TASKS, GRANTS_FOR_ORDERS};
+use crate::store::{DatabaseUrl, StoreError};
 
 /// The timeout for checking the database and the lock nodes. Orchestrators allow one second for a
 /// health check.
@@ -144,8 +146,18 @@ async fn check_all_dependencies(instance: &Instance) -> ReadinessReport {
 /// still work in those cases.
 async fn check_database_writable(instance: &Instance) -> Option<Fault> {
     let store = instance.store();
-    match timeout(CHECK_TIMEOUT, store.check_accepts_writes()).await {
-        Ok(Err(error)) => return Some(Fault::from_error("database", store.url(), &error.into())),
+    match timeout(CHECK_TIMEOUT, store.check_writable()).await {
+        Ok(Err(error)) => {
+            let is_read_only_file = matches!(
+                (store.url(), &error),
+                (DatabaseUrl::Sqlite(_), StoreError::ReadOnly(_))
+            );
+            let mut fault = Fault::from_error("database", store.url(), &error.into());
+            if is_read_only_file {
+                fault.summary += &format!(" ({SQLITE_ACCESS_ADVICE})");
+            }
+            return Some(fault);
+        }
         Ok(Ok(())) if store.is_disk_full() => {
             return Some(Fault {
                 summary: format!("database: {}", Code::StoreFull.name()),

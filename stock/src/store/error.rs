@@ -16,13 +16,13 @@ use crate::domain::code::Code;
 #[non_exhaustive]
 pub enum StoreError {
     /// The server does not respond, or cannot work now. Try again later.
-    #[error("the database is unavailable")]
+    #[error("the database is unavailable{}", file_access_advice(.0))]
     Unavailable(#[source] Arc<Driver>),
     /// The disk is full, or the part of it that the database may use.
     #[error("the database is full")]
     Full(#[source] Arc<Driver>),
     /// The database accepts no writes: it is a replica, or a file without write permission.
-    #[error("the database is read-only")]
+    #[error("the database is read-only{}", file_access_advice(.0))]
     ReadOnly(#[source] Arc<Driver>),
     /// A conflict with another transaction, or a statement took too long. Rolled back; try again.
     /// The source says which conflict it was.
@@ -208,8 +208,30 @@ const ACCESS_DENIED_ERRORS: [u16; 2] = [1142, 1143];
 /// (3118, 4151).
 const LOGIN_ERRORS: [u16; 8] = [1044, 1045, 1698, 1130, 1820, 1862, 3118, 4151];
 
+const SQLITE_READONLY: u32 = 8;
+const SQLITE_CANTOPEN: u32 = 14;
+
+/// What an operator has to fix if SQLite cannot write.
+pub(crate) const SQLITE_ACCESS_ADVICE: &str =
+    "this user must be able to write the SQLite file, its folder, and any -wal and -shm files";
+
 fn is_login_error(error: &Driver) -> bool {
     mysql_error_number(error).is_some_and(|number| LOGIN_ERRORS.contains(&number))
+}
+
+/// Returns the advice, in parentheses, if SQLite cannot write or open its files.
+fn file_access_advice(error: &Driver) -> String {
+    let code = error.as_database_error().and_then(sqlite_result_code);
+    match code.map(|code| code & 0xff) {
+        Some(SQLITE_READONLY | SQLITE_CANTOPEN) => format!(" ({SQLITE_ACCESS_ADVICE})"),
+        _ => String::new(),
+    }
+}
+
+/// The extended result code, if the error comes from SQLite.
+fn sqlite_result_code(reported: &(dyn DatabaseError + 'static)) -> Option<u32> {
+    let code = reported.try_downcast_ref::<SqliteError>()?.code()?;
+    code.parse().ok()
 }
 
 /// The server's error number, if the error comes from MySQL or MariaDB.
@@ -222,9 +244,7 @@ fn classify(reported: &(dyn DatabaseError + 'static)) -> ErrorConstructor {
     if let Some(reported) = reported.try_downcast_ref::<MySqlDatabaseError>() {
         return classify_mysql(reported.number(), reported.message());
     }
-    let code = reported
-        .try_downcast_ref::<SqliteError>()
-        .and_then(|reported| reported.code()?.parse().ok());
+    let code = sqlite_result_code(reported);
     classify_sqlite(code.unwrap_or(0), reported.message())
 }
 
@@ -287,11 +307,10 @@ fn classify_sqlite(code: u32, message: &str) -> ErrorConstructor {
     match code & 0xff {
         // SQLITE_BUSY, SQLITE_LOCKED and SQLITE_PROTOCOL mean a conflict with another process.
         5 | 6 | 15 => conflict_error,
-        // SQLITE_READONLY means that the file cannot be written.
-        8 => StoreError::ReadOnly,
+        SQLITE_READONLY => StoreError::ReadOnly,
         // SQLITE_NOMEM, SQLITE_IOERR and SQLITE_CANTOPEN mean that memory or the file is not
         // available now.
-        7 | 10 | 14 => StoreError::Unavailable,
+        7 | 10 | SQLITE_CANTOPEN => StoreError::Unavailable,
         // SQLITE_FULL means that the disk or the database is full.
         13 => StoreError::Full,
         // SQLITE_CONSTRAINT on the log's request id means that another transaction has applied the

@@ -5,7 +5,9 @@ use std::time::Duration;
 use metrics::gauge;
 use tokio::time::{sleep, timeout};
 
+use super::db::statement::Statement;
 use super::db::url::host_label;
+use super::schema::NO_OP_WRITE_PROBE;
 use super::{DatabaseUrl, Store, StoreError};
 
 /// The usual pause between two checks.
@@ -58,9 +60,30 @@ impl Store {
             .note_that_disk_has_space();
     }
 
-    /// Fails if the server rejects writes. Makes a trial commit if no recent commit shows that
+    /// Fails if the database rejects writes. Changes nothing.
+    pub(crate) async fn check_writable(&self) -> Result<(), StoreError> {
+        if !matches!(self.url, DatabaseUrl::Sqlite(_)) {
+            return self.check_accepts_writes().await;
+        }
+        // SQLite opens a file that it may not write as read-only, without an error. So try the
+        // connection that writes, but only while in doubt, because the trial queues behind the real
+        // writes. A failure closes that connection, so the next trial opens the file again.
+        let commits = self.transactions.commit_tracker();
+        if !commits.is_known_writable() {
+            let probe = Statement::new(&NO_OP_WRITE_PROBE, []);
+            match self.execute_in_transaction(probe).await {
+                // Only a connection that can write has to wait for another process.
+                Ok(_) | Err(StoreError::Conflict(_)) => commits.note_writable(),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if the database rejects writes. Makes a trial commit if no recent commit shows that
     /// commits finish.
     async fn check_writes(&self) -> Result<(), StoreError> {
+        self.check_writable().await?;
         if matches!(self.url, DatabaseUrl::Sqlite(_)) {
             // While SQLite is healthy, only read, because a trial write would queue behind the real
             // writes.
@@ -69,7 +92,6 @@ impl Store {
                 return Ok(());
             }
         }
-        self.check_accepts_writes().await?;
         if self.transactions.commit_tracker().needs_trial_commit() {
             self.run_trial_commit().await;
         }

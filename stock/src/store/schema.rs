@@ -13,7 +13,8 @@ use super::{Store, StoreError};
 pub(super) const COPY_MARK_VERSION: u64 = 0;
 
 /// An update that matches no rows. A server that rejects writes still rejects it.
-const NO_OP_WRITE_PROBE: Sql = Sql::portable("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
+pub(super) const NO_OP_WRITE_PROBE: Sql =
+    Sql::portable("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
 
 /// Selects the migrations that were started, whether or not they finished.
 const SELECT_MIGRATIONS: Sql =
@@ -74,7 +75,7 @@ impl Store {
     }
 
     /// Fails if the server rejects writes. Changes nothing.
-    pub(crate) async fn check_accepts_writes(&self) -> Result<(), StoreError> {
+    pub(super) async fn check_accepts_writes(&self) -> Result<(), StoreError> {
         // Skip the trial on SQLite, where it would have to wait behind the real writes.
         if let Pool::MySql(..) = &self.transactions {
             self.execute_in_one_round_trip(Statement::new(&NO_OP_WRITE_PROBE, []))

@@ -7,5 +7,7 @@ mod files;
 #[cfg(target_os = "linux")]
 mod hangup;
 mod logging;
+#[cfg(target_os = "linux")]
+mod read_only_file;
 mod settings;
 mod tokens;

@@ -59,7 +59,8 @@ impl Service {
         Self::launch(command, settings, None).await
     }
 
-    async fn in_new_folder(program: Command, settings: &[(&str, &str)]) -> Self {
+    /// Starts the service in an empty folder, with a command that ends in `stock`.
+    pub(crate) async fn in_new_folder(program: Command, settings: &[(&str, &str)]) -> Self {
         let folder = TempDir::new().unwrap();
         let mut command = StockServer::command_from(program);
         command.current_dir(&folder);

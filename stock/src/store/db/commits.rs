@@ -58,6 +58,8 @@ struct TrackerState {
     /// One log entry of each recent commit, the oldest first.
     recent: VecDeque<EntryId>,
     health: CommitHealth,
+    /// Whether a trial has shown that the database accepts writes, and it has rejected none since.
+    is_known_writable: bool,
 }
 
 /// Whether commits finish.
@@ -99,6 +101,11 @@ impl CommitTracker {
     /// Notes that a write has failed for lack of space.
     pub(in crate::store) fn note_disk_full(&self) {
         self.0.state.lock().health = CommitHealth::Full(Instant::now());
+    }
+
+    /// Notes that the database has rejected a write because it is read-only.
+    pub(super) fn note_read_only(&self) {
+        self.0.state.lock().is_known_writable = false;
     }
 
     /// Returns the recent commits since the previous call.
@@ -149,6 +156,14 @@ impl CommitTracker {
     /// Whether a write has run out of space, and none has succeeded since.
     pub(in crate::store) fn is_disk_full(&self) -> bool {
         matches!(self.0.state.lock().health, CommitHealth::Full(_))
+    }
+
+    pub(in crate::store) fn note_writable(&self) {
+        self.0.state.lock().is_known_writable = true;
+    }
+
+    pub(in crate::store) fn is_known_writable(&self) -> bool {
+        self.0.state.lock().is_known_writable
     }
 
     /// Resolves when a transaction has been slow since the previous call.

@@ -104,11 +104,11 @@ impl Session {
     pub(in crate::store) async fn begin(mut self) -> Result<Self, StoreError> {
         self.is_transaction = true;
         if let PooledConnection::Sqlite(connection) = &mut self.driver {
-            with_timeout(
-                DATABASE_RESPONSE_TIMEOUT,
-                connection.execute(sqlite::BEGIN_IMMEDIATE),
-            )
-            .await?;
+            let begin = connection.execute(sqlite::BEGIN_IMMEDIATE);
+            let begun = with_timeout(DATABASE_RESPONSE_TIMEOUT, begin).await;
+            begun
+                .map_err(StoreError::from)
+                .inspect_err(|error| self.note_error(error))?;
         }
         Ok(self)
     }
@@ -360,6 +360,9 @@ impl Session {
         }
         if self.is_transaction && matches!(error, StoreError::Full(_)) {
             self.commits.note_disk_full();
+        }
+        if matches!(error, StoreError::ReadOnly(_)) {
+            self.commits.note_read_only();
         }
     }
 }

@@ -2,13 +2,14 @@
 //!
 //! An import makes two passes over the file, and in both, `batches` looks up the rows in the
 //! inventory. The first pass, `survey`, finds what no single row can show: invalid rows further
-//! down, repeated rows (`repeats`), similar SKUs (`lookalikes`) and records that are absent from
-//! the file. The second pass, [`Import`], builds a `plan` for each row and adds `warnings`, and
-//! then `writer` applies the plans. Absent records are handled last. In a `delivery`, each plan
-//! adds its units, unless another row for the same record is invalid.
+//! down, repeated rows (`repeats`), `incomplete` sums, similar SKUs (`lookalikes`) and records that
+//! are absent from the file. The second pass, [`Import`], builds a `plan` for each row and adds
+//! `warnings`, and then `writer` applies the plans. Absent records are handled last. In a
+//! `delivery`, each plan adds its units.
 
 mod batches;
 mod delivery;
+mod incomplete;
 mod lookalikes;
 mod plan;
 mod repeats;
@@ -23,7 +24,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use self::batches::{BatchReader, ResolvedRow};
 use self::delivery::BookedUnits;
 pub(crate) use self::plan::RowOutcome;
-use self::repeats::{RowRelation, contradiction_problem};
+use self::repeats::{RowRelation, contradiction_problem, unsummable_problem};
 pub(crate) use self::survey::FirstPassFindings;
 use super::error::{RowProblem, WarningTopic};
 use super::read::columns::ColumnRole;
@@ -164,6 +165,9 @@ impl<'a> Import<'a> {
             }
             Some(&RowRelation::Contradiction { other, role }) => {
                 Err(contradiction_problem(&resolved.row, other, role, self.file))
+            }
+            Some(&RowRelation::Unsummable { line }) => {
+                Err(unsummable_problem(&resolved.row, line, columns))
             }
             Some(RowRelation::Total(units)) => units.overwrite_units_of(&mut resolved.row, columns),
             None => Ok(()),

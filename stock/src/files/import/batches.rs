@@ -2,12 +2,13 @@
 
 use std::collections::HashMap;
 
+use super::lookalikes::may_be_damaged_copy;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::Sku;
 use crate::files::error::RowProblem;
 use crate::files::quoting::quoted;
-use crate::files::read::columns::ColumnRole;
+use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
 use crate::files::read::reader::RowReader;
 use crate::files::read::rows::{RecordName, Row, RowEntry};
@@ -37,13 +38,15 @@ pub(super) struct Batch {
     pub(super) entries: Vec<RowEntry<ResolvedRow>>,
     /// The records that the rows refer to, even if a row is invalid or has no quantity.
     pub(super) named: Vec<StockKey>,
-    /// For a delivery: the records that its invalid rows may be meant for.
-    pub(super) invalid_targets: Vec<InvalidRowTarget>,
+    /// If rows are added up: the records that the invalid rows may be meant for.
+    pub(super) invalid_targets: Vec<RowTarget>,
+    /// If rows are added up: the records of the rows that have nothing to add.
+    pub(super) uncounted_targets: Vec<RowTarget>,
 }
 
-/// A record that an invalid row names, or may name.
+/// A record that a row names, or may name.
 #[derive(Debug)]
-pub(super) struct InvalidRowTarget {
+pub(super) struct RowTarget {
     pub(super) line: u64,
     pub(super) sku: Option<Sku>,
     /// The variant of the SKU, and the variant that the row names.
@@ -87,22 +90,35 @@ impl<'a> BatchReader<'a> {
         known
             .read_products(self.inventory, self.file, &entries)
             .await?;
-        let named = names.iter().flat_map(|name| known.keys(name)).collect();
+        let named = entries.iter().filter_map(|entry| entry.name.as_ref());
+        let named = named.flat_map(|name| known.keys(name)).collect();
         let look_up = |entry: RowEntry<Row>| entry.and_then(|row| known.resolve(row, self.file));
         let entries: Vec<_> = entries.into_iter().map(look_up).collect();
-        let is_delivery = self.file.options.add.is_some();
-        let invalid = entries
-            .iter()
-            .filter(|entry| is_delivery && entry.content.is_err());
-        let invalid_targets = invalid
-            .flat_map(|entry| known.targets_of_invalid_row(entry))
-            .collect();
+        let (mut invalid_targets, mut uncounted_targets) = (Vec::new(), Vec::new());
+        if self.file.options.sums_repeated_rows() {
+            for entry in &entries {
+                if entry.content.is_err() {
+                    invalid_targets.extend(known.targets_of_row(entry));
+                } else if is_uncounted(entry.valid_row(), self.file.columns()) {
+                    uncounted_targets.extend(known.targets_of_row(entry));
+                }
+            }
+        }
         Ok(Some(Batch {
             entries,
             named,
             invalid_targets,
+            uncounted_targets,
         }))
     }
+}
+
+/// Whether a valid row has nothing to add to its record's count. In an export, `expected` is the
+/// stock of the whole record, so it cannot stand in for one row's count.
+fn is_uncounted(resolved: Option<&ResolvedRow>, columns: &Columns) -> bool {
+    resolved.is_none_or(|ResolvedRow { row, .. }| {
+        row.quantity.is_none() && (row.expected.is_none() || columns.is_export())
+    })
 }
 
 /// Chooses the number of rows per batch.
@@ -184,8 +200,8 @@ impl StoredBatchData {
         })
     }
 
-    fn targets_of_invalid_row(&self, entry: &RowEntry<ResolvedRow>) -> Vec<InvalidRowTarget> {
-        let target = |name: &RecordName| InvalidRowTarget {
+    fn targets_of_row(&self, entry: &RowEntry<ResolvedRow>) -> Vec<RowTarget> {
+        let target = |name: &RecordName| RowTarget {
             line: entry.line,
             sku: name.sku.clone(),
             variant_ids: self.keys(name).map(|key| key.variant_id).collect(),
@@ -238,14 +254,19 @@ impl StoredBatchData {
                 .row
                 .problem_in_column(columns, ColumnRole::VariantId, cause));
         }
-        let (Some(_), Some(other)) = (&resolved.new_sku, self.skus.get(&named)) else {
+        let (Some(sku), Some(other)) = (&resolved.new_sku, self.skus.get(&named)) else {
             return Ok(());
         };
-        let cause = format!(
-            "variant {named} has the SKU {}; to rename it, send POST /v1/skus/rename with `from` \
-             and `to`",
-            quoted(other.as_str())
-        );
+        let stored = quoted(other.as_str());
+        let rename = "send POST /v1/skus/rename with `from` and `to`";
+        let cause = if may_be_damaged_copy(sku, other) {
+            format!(
+                "the wrong encoding or a spreadsheet may have changed this SKU, because variant \
+                 {named} has the SKU {stored}; correct it. If the item really has a new SKU, {rename}"
+            )
+        } else {
+            format!("variant {named} has the SKU {stored}; to rename it, {rename}")
+        };
         let cause = match file.options.add {
             Some(_) => columns.with_supplier_id_advice(ColumnRole::VariantId, cause),
             None => format!("{cause}, or ignore this column with --column sku="),

@@ -8,12 +8,11 @@ use std::collections::HashMap;
 
 use sha2::{Digest as _, Sha256};
 
-use super::batches::{InvalidRowTarget, ResolvedRow};
+use super::batches::ResolvedRow;
 use super::plan::{RowOutcome, RowPlan};
 use crate::domain::note::Reference;
-use crate::domain::operation::{Id, Quantity, StockKey};
+use crate::domain::operation::{Quantity, StockKey};
 use crate::domain::request::RequestId;
-use crate::domain::sku::Sku;
 use crate::files::error::RowProblem;
 use crate::files::quoting::quoted;
 use crate::files::read::columns::{ColumnRole, Columns};
@@ -118,65 +117,10 @@ pub(super) fn request_id(delivery: &Reference, key: StockKey) -> RequestId {
     RequestId::new_unchecked(format!("add:{digest}:{variant:016x}:{warehouse:x}"))
 }
 
-/// How a row refers to a variant. SKUs are tracked as well as ids, because a new SKU may only get
-/// its variant during the import.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-enum VariantRef {
-    Sku(Sku),
-    Id(Id),
-}
-
-/// The records of a delivery that have an invalid row, each with the line of the first such row. If
-/// the warehouse is `None`, that row may refer to any record of the variant.
-#[derive(Debug, Default)]
-pub(super) struct RecordsWithInvalidRows(HashMap<(VariantRef, Option<Id>), u64>);
-
-impl RecordsWithInvalidRows {
-    pub(super) fn add(&mut self, target: InvalidRowTarget) {
-        let ids = target.variant_ids.into_iter().map(VariantRef::Id);
-        for variant in ids.chain(target.sku.map(VariantRef::Sku)) {
-            let record = (variant, target.warehouse_id);
-            self.0.entry(record).or_insert(target.line);
-        }
-    }
-
-    /// Rejects a valid row if an invalid row may list more units for the same record, because the
-    /// sum would be incomplete.
-    pub(super) fn check(
-        &self,
-        resolved: &ResolvedRow,
-        columns: &Columns,
-    ) -> Result<(), RowProblem> {
-        if self.0.is_empty() {
-            return Ok(());
-        }
-        let name = &resolved.row.name;
-        let variants = [
-            name.sku.clone().map(VariantRef::Sku),
-            resolved.variant_id.map(VariantRef::Id),
-        ];
-        for variant in variants.into_iter().flatten() {
-            for warehouse_id in [Some(name.warehouse_id), None] {
-                if let Some(line) = self.0.get(&(variant.clone(), warehouse_id)) {
-                    let cause = format!(
-                        "the invalid line {line} may have more units for this record, and a \
-                         record's rows can only be booked together"
-                    );
-                    return Err(resolved.row.problem_in_column(
-                        columns,
-                        name.identifying_role(),
-                        cause,
-                    ));
-                }
-            }
-        }
-        Ok(())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::domain::operation::Id;
 
     #[test]
     fn the_request_id_of_an_imported_delivery_is_stable_and_valid() {

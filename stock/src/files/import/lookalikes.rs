@@ -95,6 +95,16 @@ impl Lookalikes {
     }
 }
 
+/// Whether `sku` could be `known` after a spreadsheet or the wrong encoding has changed it.
+pub(super) fn may_be_damaged_copy(sku: &Sku, known: &Sku) -> bool {
+    damaged_forms(known.as_str())
+        .into_iter()
+        .any(|form| match form {
+            SkuComparisonKey::Text(text) => text == normalized(sku.as_str()),
+            SkuComparisonKey::Date(date) => Some(date) == parse_date_key(sku.as_str()),
+        })
+}
+
 /// Two numbers from a date, such as day and month. They are sorted, because countries write them in
 /// different orders.
 type DateKey = [u64; 2];

@@ -3,6 +3,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, Hash, RandomState};
+use std::ops::Add;
 
 use super::batches::ResolvedRow;
 use crate::domain::operation::Quantity;
@@ -10,7 +11,7 @@ use crate::domain::sku::Sku;
 use crate::files::error::RowProblem;
 use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
-use crate::files::read::rows::Row;
+use crate::files::read::rows::{Row, SignedUnits};
 
 /// Records that a line gives some subject a value, for example a record its quantity. The subject
 /// and the value are stored as hashes.
@@ -78,11 +79,13 @@ pub(super) enum RowRelation {
     Similar { first: u64 },
     /// The row represents all rows for its record, and these are their summed units.
     Total(RowUnits),
+    /// The row in this `line` has a negative number whose size is unknown.
+    Unsummable { line: u64 },
     /// The row in the `other` line has another value in the column with this role.
     Contradiction { other: u64, role: ColumnRole },
 }
 
-/// The units of one or more rows.
+/// The summed units of a record's rows.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct RowUnits {
     quantity: Option<u64>,
@@ -90,25 +93,23 @@ pub(super) struct RowUnits {
 }
 
 impl RowUnits {
-    /// Sums the rows of one record. In an export, every row repeats the stock of the whole record,
-    /// so `expected` is not summed. In other files, a row without a count contributes its expected
-    /// units instead.
-    fn total(parts: &[LineClaim<Self>], columns: &Columns) -> Self {
-        let parts = || parts.iter().map(|claim| claim.detail);
-        let counted = parts().filter_map(|part| part.quantity);
-        let counted = counted.reduce(u64::saturating_add);
+    /// Sums the rows of one record, and raises a negative sum to zero. In an export, every row
+    /// repeats the stock of the whole record, so `expected` is not summed. In other files, a row
+    /// without a count contributes its expected units instead.
+    fn total(parts: &[LineClaim<Option<SignedUnits>>], columns: &Columns) -> Self {
+        let parts = || parts.iter().filter_map(|claim| claim.detail);
+        let counted = sum_or_zero(parts().filter_map(|part| part.quantity));
         let expected = parts().filter_map(|part| part.expected);
         if columns.is_export() {
             return Self {
                 quantity: counted,
-                expected: expected.max(),
+                expected: sum_or_zero(expected.max()),
             };
         }
-        let uncounted = parts().filter(|part| part.quantity.is_none());
-        let uncounted = uncounted.filter_map(|part| part.expected);
+        let counted_or_expected = parts().filter_map(|part| part.quantity.or(part.expected));
         Self {
-            quantity: counted.map(|counted| uncounted.fold(counted, u64::saturating_add)),
-            expected: expected.reduce(u64::saturating_add),
+            quantity: counted.and(sum_or_zero(counted_or_expected)),
+            expected: sum_or_zero(expected),
         }
     }
 
@@ -132,6 +133,12 @@ impl RowUnits {
     }
 }
 
+/// Adds numbers up, and raises a negative sum to zero. Returns `None` if there are no numbers.
+fn sum_or_zero(numbers: impl IntoIterator<Item = i64>) -> Option<u64> {
+    let sum = numbers.into_iter().map(i128::from).reduce(Add::add)?;
+    Some(u64::try_from(sum.max(0)).unwrap_or(u64::MAX))
+}
+
 /// The claims of all rows so far.
 #[derive(Debug, Default)]
 pub(super) struct RepeatFinder {
@@ -139,7 +146,7 @@ pub(super) struct RepeatFinder {
     /// summed.
     records: LineClaims<u64>,
     /// Empty unless the rows are added up.
-    parts: LineClaims<RowUnits>,
+    parts: LineClaims<Option<SignedUnits>>,
     variants_of_new_skus: LineClaims,
     new_skus_of_variants: LineClaims,
     /// Empty unless the import regroups.
@@ -169,11 +176,7 @@ impl RepeatFinder {
         let record = (variant, row.name.warehouse_id);
         let names = (row.product_id, new_sku);
         if file.options.sums_repeated_rows() {
-            let units = RowUnits {
-                quantity: row.quantity.map(Quantity::get),
-                expected: row.expected.map(Quantity::get),
-            };
-            self.parts.add(row.line, record, names, units);
+            self.parts.add(row.line, record, names, row.signed);
         } else {
             let values = (row.quantity, row.expected, names);
             self.records.add(row.line, record, values, cells_hash);
@@ -223,6 +226,10 @@ impl RepeatFinder {
                 parts[0].line,
                 RowRelation::Total(RowUnits::total(parts, columns)),
             );
+            if let Some(&LineClaim { line, .. }) = parts.iter().find(|part| part.detail.is_none()) {
+                let relation = RowRelation::Unsummable { line };
+                relations.extend(parts.iter().map(|part| (part.line, relation)));
+            }
             relations.extend(find_contradictions(parts, ColumnRole::ProductId));
         }
         for claims in self.products_of_variants.by_subject() {
@@ -279,6 +286,15 @@ pub(super) fn contradiction_problem(
     };
     let cause = columns.with_supplier_id_advice(ids, format_args!("line {other} {what}"));
     row.problem_in_column(columns, role, cause)
+}
+
+/// The message for a [`RowRelation::Unsummable`].
+pub(super) fn unsummable_problem(row: &Row, line: u64, columns: &Columns) -> RowProblem {
+    let cause = format!(
+        "the negative number in line {line} cannot be read as whole units, so none of this \
+         record's rows is applied; correct it, or name the file's decimal mark with --decimal"
+    );
+    row.problem_in_column(columns, row.name.identifying_role(), cause)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::batches::BatchReader;
-use super::delivery::RecordsWithInvalidRows;
+use super::incomplete::IncompleteSums;
 use super::lookalikes::{Lookalikes, NewSkus};
 use super::repeats::{RepeatFinder, RowRelation};
 use crate::domain::operation::{Id, StockKey};
@@ -18,7 +18,7 @@ pub(crate) struct FirstPassFindings {
     pub(super) from_line: u64,
     pub(super) relations: HashMap<u64, RowRelation>,
     pub(super) lookalikes: HashMap<u64, String>,
-    pub(super) incomplete: RecordsWithInvalidRows,
+    pub(super) incomplete: IncompleteSums,
     pub(crate) stock: StockBeforeImport,
     /// Whether a row in `from_line` or later is invalid.
     pub(crate) has_invalid_rows: bool,
@@ -55,7 +55,7 @@ impl FirstPassFindings {
         let mut batches = BatchReader::new(inventory, file)?;
         let mut repeats = RepeatFinder::default();
         let mut new_skus = NewSkus::default();
-        let mut incomplete = RecordsWithInvalidRows::default();
+        let mut incomplete = IncompleteSums::default();
         let mut named = Vec::new();
         let mut has_invalid_rows = false;
         while let Some(batch) = batches.next(0).await? {
@@ -70,15 +70,18 @@ impl FirstPassFindings {
                 }
             }
             named.extend(batch.named);
-            for target in batch.invalid_targets {
-                incomplete.add(target);
-            }
+            incomplete.invalid.add(batch.invalid_targets);
+            incomplete.uncounted.add(batch.uncounted_targets);
             progress();
         }
         let mut relations = repeats.into_relations(file.columns());
         relations.retain(|line, _| *line >= from_line);
-        let is_invalid =
-            |relation: &RowRelation| matches!(relation, RowRelation::Contradiction { .. });
+        let is_invalid = |relation: &RowRelation| {
+            matches!(
+                relation,
+                RowRelation::Contradiction { .. } | RowRelation::Unsummable { .. }
+            )
+        };
         let seen = batches.rows.seen;
         let mut lookalikes = new_skus.into_lookalikes();
         // A delivery does not list the stock of a warehouse, so no record is absent from it.

@@ -34,6 +34,7 @@ pub(super) async fn for_rows(
     let mut warnings = Vec::new();
     for plan in plans {
         warnings.extend(lookalike_name_warning(plan, columns, survey));
+        warnings.extend(survey.incomplete.warning(plan, columns));
         warnings.extend(shortage_warning(plan, columns));
         let is_count = plan.row.quantity.is_some() && plan.adds.is_none();
         if plan.creates_record() || is_count {

@@ -9,10 +9,10 @@ use super::columns::{ColumnRole, Columns};
 use super::file::StockFile;
 use super::number::{
     NO_QUANTITY_WORDS, NumberError, SOLD_OUT_WORDS, has_plus_sign, is_nonzero_or_yes, is_one_of,
-    may_be_rounded, parse_whole_number,
+    may_be_rounded, parse_negative_number, parse_whole_number,
 };
 use super::options::Negative;
-use super::rows::{ColumnUnits, RecordName, Row, RowEntry};
+use super::rows::{ColumnUnits, RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
 use super::sums::{self, RunningTotal};
 use super::table::{QuoteIssue, TextRow};
@@ -100,7 +100,8 @@ impl<'a> RowCells<'a> {
                 .and_then(|()| self.parse_record_name())
                 .ok()
         };
-        let is_unattributed = content.is_err() && name.is_none() && self.is_delivery();
+        let is_unattributed =
+            content.is_err() && name.is_none() && self.file.options.sums_repeated_rows();
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
         RowEntry {
             line: self.line,
@@ -236,6 +237,7 @@ impl<'a> RowCells<'a> {
             product_id: self.id(ColumnRole::ProductId)?,
             quantity: quantity?,
             expected: expected?,
+            signed: self.signed_units(),
             committed: self.open_order_units_in_quantity()?,
             // Treat an unreadable number of unavailable (damaged or held back) units as absent.
             // That number is used only for a warning, so it must not make the row invalid.
@@ -404,6 +406,22 @@ impl<'a> RowCells<'a> {
         };
         let units = Quantity::new(number).map_err(|error| self.cell_problem(position, error))?;
         Ok(Some(units))
+    }
+
+    fn signed_units(&self) -> Option<SignedUnits> {
+        let signed = |role| {
+            let position = self.position(role);
+            if self.parse_number_at(position) == Err(NumberError::Negative) {
+                let decimal = self.file.decimal_mark_of_column(position?);
+                return parse_negative_number(self.text(position), decimal).map(Some);
+            }
+            let units = self.parse_quantity_at(position).ok()?;
+            Some(units.map(|units| units.get().cast_signed()))
+        };
+        Some(SignedUnits {
+            quantity: signed(ColumnRole::Quantity)?,
+            expected: signed(ColumnRole::Expected)?,
+        })
     }
 
     /// The units of open orders that the quantity includes.

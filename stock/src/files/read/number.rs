@@ -72,6 +72,12 @@ pub(super) fn parse_whole_number(cell: &str, decimal: Option<Decimal>) -> Result
     }
 }
 
+/// Reads a whole number that is written as a negative one, such as `-2` or `(2)`.
+pub(super) fn parse_negative_number(cell: &str, decimal: Option<Decimal>) -> Option<i64> {
+    let magnitude = parse_unsigned(SignedText::of(cell).magnitude, decimal).ok()?;
+    0_i64.checked_sub_unsigned(magnitude)
+}
+
 /// Infers the decimal mark from a cell that is a valid number with only one of the two marks.
 pub(super) fn infer_decimal_mark(cell: &str) -> Option<Decimal> {
     let magnitude = SignedText::of(cell).magnitude;

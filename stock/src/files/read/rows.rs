@@ -17,8 +17,8 @@ pub(crate) struct RowEntry<T> {
     pub(crate) content: Result<Option<T>, RowProblem>,
     /// The record that the row refers to, even if the row is invalid or has no quantity.
     pub(crate) name: Option<RecordName>,
-    /// For an invalid row of a delivery that has no `name`: the variants that it may name, in any
-    /// warehouse.
+    /// For an invalid row without a `name`, if rows are added up: the variants that it may name,
+    /// in any warehouse.
     pub(crate) guesses: Vec<RecordName>,
     pub(crate) cells_hash: u64,
     pub(crate) warnings: Vec<RowProblem>,
@@ -66,10 +66,19 @@ pub(crate) struct Row {
     pub(crate) product_id: Option<Id>,
     pub(crate) quantity: Option<Quantity>,
     pub(crate) expected: Option<Quantity>,
+    /// `None` if a negative number cannot be read exactly, as with `-2.5`.
+    pub(crate) signed: Option<SignedUnits>,
     /// The first column that shows that part of the quantity is in open orders.
     pub(crate) committed: Option<ColumnUnits>,
     /// The first column that shows that part of the quantity is not for sale.
     pub(crate) unavailable: Option<ColumnUnits>,
+}
+
+/// A row's quantity and expected stock, before `--negative zero` raises them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SignedUnits {
+    pub(crate) quantity: Option<i64>,
+    pub(crate) expected: Option<i64>,
 }
 
 /// A part of a row's quantity, and the position of the column that lists it.

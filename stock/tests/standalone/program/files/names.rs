@@ -122,6 +122,17 @@ async fn an_import_rejects_or_warns_about_a_totals_row() {
 }
 
 #[tokio::test]
+async fn a_damaged_sku_next_to_its_variant_id_is_not_taken_for_a_new_name() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,variant_id,qty\nMÜSLI-1,1,5\n007,2,5\n1-2,3,5\n")
+        .await;
+    for row in ["MÃœSLI-1,1", "M?SLI-1,1", "7,2", "01-Feb,3"] {
+        let said = shop.apply(format!("sku,variant_id,qty\n{row},4\n")).await;
+        said.complains("invalid: line 2", "`: the wrong encoding or a spreadsheet");
+    }
+}
+
+#[tokio::test]
 async fn a_renamed_article_keeps_its_record_and_its_orders() {
     let shop = Shop::sqlite();
     shop.apply(include_str!("../../../../sample.csv")).await;
@@ -132,7 +143,7 @@ async fn a_renamed_article_keeps_its_record_and_its_orders() {
     let variant = &locked["records"][0]["variant_id"];
     let with_id = format!("sku,variant_id,qty\nTEE-RED-L,{variant},6\n");
     let said = shop.apply(&with_id).await;
-    said.complains("invalid: line 2", "POST /v1/skus/rename");
+    said.complains("invalid: line 2", "to rename it, send POST /v1/skus/rename");
 
     let description = client.get("/openapi.json").await.ok();
     let example = &description["components"]["schemas"]["Rename"]["example"];

@@ -217,7 +217,8 @@ impl Settings {
 
     /// The URLs of the lock nodes. Empty if none are set.
     pub fn nodes(&self) -> Result<Vec<String>, SettingsError> {
-        let Some(urls) = self.redlock_nodes.as_ref().map(Secret::reveal) else {
+        let urls = self.redlock_nodes.as_ref().map(Secret::reveal);
+        let Some(urls) = urls.filter(|urls| !urls.is_empty()) else {
             return Ok(Vec::new());
         };
         let nodes: Vec<String> = split_urls(urls).into_iter().map(str::to_owned).collect();

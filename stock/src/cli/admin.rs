@@ -1,5 +1,6 @@
 //! Commands for the operator of the service: cache, lock nodes, logs, migrations, settings.
 
+use std::env;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -64,7 +65,8 @@ pub(crate) enum Locks {
     ///
     /// From then on, instances refuse to start with any other list. Running instances keep their
     /// old list, so restart them one at a time. It is safe to use both lists in the meantime,
-    /// because the database checks every change.
+    /// because the database checks every change. To give up lock nodes, set REDLOCK_NODES to an
+    /// empty value.
     #[command(mut_args = show_only_settings(&["database-url", "database-password", "redlock"]))]
     Adopt(Settings),
 }
@@ -211,10 +213,13 @@ impl Locks {
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
         let is_file = matches!(settings.database()?, DatabaseUrl::Sqlite(_));
         let nodes = settings.nodes()?;
-        if !is_file && nodes.is_empty() {
+        // Look at the variable itself, because the settings treat an empty one as unset.
+        let is_set = settings.redlock_nodes.is_some() || env::var_os("REDLOCK_NODES").is_some();
+        if !is_file && !is_set {
             return Err(SettingsError::NotSet {
                 variable: "REDLOCK_NODES",
-                reason: "expected the URLs of the new lock nodes".into(),
+                reason: "expected the URLs of the new lock nodes, or an empty value for none"
+                    .into(),
             }
             .into());
         }
@@ -229,7 +234,10 @@ impl Locks {
             .with_context(|| url.to_string())?;
         store.close().await;
         match nodes.len() {
-            0 => print_line(format_args!("in-process lock nodes adopted for {url}"))?,
+            0 if is_file => print_line(format_args!("in-process lock nodes adopted for {url}"))?,
+            0 => print_line(format_args!(
+                "an empty list of lock nodes adopted for {url}"
+            ))?,
             1 => print_line(format_args!("1 lock node adopted for {url}"))?,
             nodes => print_line(format_args!("{nodes} lock nodes adopted for {url}"))?,
         }

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::{RedisServer, Reply, Restart};
 
+use crate::support::backends::Backend;
 use crate::support::command::run;
 use crate::support::program::Service;
 use crate::support::service::READY;
@@ -230,6 +231,35 @@ async fn serve_rejects_changed_lock_nodes_until_locks_adopt_is_run() {
         .change(1, "lock", json!({"quantity": 1}))
         .await
         .ok();
+}
+
+#[tokio::test]
+async fn locks_adopt_accepts_an_explicitly_empty_list_and_ends_the_warning() {
+    let (folder, backend) = (TempDir::new().unwrap(), Backend::mariadb().await);
+    let database = ("DATABASE_URL", &*backend.url);
+    let adopt = async |flags: &[&str], variables: &[(&str, &str)]| {
+        let arguments = [&["locks", "adopt"], flags].concat();
+        let output = run(&folder, &arguments, &[&[database], variables].concat()).await;
+        output.status.code()
+    };
+    let warns = async || {
+        let service = Service::start_in(&folder, &[database]).await;
+        service.client.until_readyz_contains(READY).await;
+        service.log().contains("has been used with lock nodes")
+    };
+    for (flags, variables) in [
+        (&[][..], &[("REDLOCK_NODES", "")][..]),
+        (&["--redlock-nodes="], &[]),
+    ] {
+        assert_eq!(
+            adopt(&["--redlock-nodes=redis://127.0.0.1:1"], &[]).await,
+            Some(0)
+        );
+        assert_eq!(adopt(&[], &[]).await, Some(2));
+        assert!(warns().await);
+        assert_eq!(adopt(flags, variables).await, Some(0));
+        assert!(!warns().await);
+    }
 }
 
 #[tokio::test]

@@ -69,7 +69,7 @@ pub(super) async fn put_record(
 /// The records to create in one transaction.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, expecting = "a JSON object")]
-#[schema(example = json!({"records": [{"sku": "TEE-M", "stock": 10}, {"sku": "TEE-L", "stock": 5}]}))]
+#[schema(example = json!({"records": [{"sku": "TEE-M", "stock": 10}, {"sku": "TEE-L", "stock": 6}, {"sku": "MUG", "stock": 40}]}))]
 pub(super) struct NewRecords {
     #[schema(value_type = Vec<RecordLine>, min_items = 1, max_items = 1000)]
     records: BoundedList<RecordLine>,

@@ -44,7 +44,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
 struct OrderPath {
-    #[param(min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "44")]
+    #[param(min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "45")]
     order_id: String,
 }
 
@@ -155,7 +155,7 @@ order_handler! {
     /// not locked the order or that record again since, the whole request fails with
     /// `hold_expired`.
     reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |body, order| body.add_lines_to_call(order.reserve()),
-    {"request_id": "order-44-paid", "lines": [{"sku": "TEE-M", "quantity": 2}]}
+    {"request_id": "order-45-paid", "lines": [{"sku": "TEE-M", "quantity": 2}]}
 }
 
 order_handler! {
@@ -165,7 +165,7 @@ order_handler! {
     /// Shipped units stay shipped. Returns 200 for any known order, whatever its state. If a
     /// payment arrives afterwards, it gets 409, whereas another lock reopens the order.
     cancel_order, "/v1/orders/{order_id}/cancel", OrderCancellation, |_, order| Ok(order.cancel()),
-    {"request_id": "order-44-cancel"}
+    {"request_id": "order-45-cancel"}
 }
 
 order_handler! {
@@ -174,7 +174,7 @@ order_handler! {
     /// Makes the locked units in `lines` available again. A request without lines unlocks all the
     /// locked units, and skips expired holds. Paid units stay reserved.
     unlock_order, "/v1/orders/{order_id}/unlock", OrderMove, |body, order| body.add_lines_to_call(order.unlock()),
-    {"request_id": "order-44-no-mug", "lines": [{"sku": "MUG", "quantity": 1}]}
+    {"request_id": "order-45-no-mug", "lines": [{"sku": "MUG", "quantity": 1}]}
 }
 
 order_handler! {
@@ -182,7 +182,7 @@ order_handler! {
     ///
     /// Makes reserved units available again. Moves all of them unless you send `lines`.
     release_order, "/v1/orders/{order_id}/release", OrderMove, |body, order| body.add_lines_to_call(order.release()),
-    {"request_id": "order-44-refund", "lines": [{"sku": "TEE-M", "quantity": 1}]}
+    {"request_id": "order-45-refund", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
 
 order_handler! {
@@ -190,7 +190,7 @@ order_handler! {
     ///
     /// Takes reserved units out of stock. Moves all of them unless you send `lines`.
     deduct_order, "/v1/orders/{order_id}/deduct", OrderMove, |body, order| body.add_lines_to_call(order.deduct()),
-    {"request_id": "order-44-parcel-1", "lines": [{"sku": "TEE-M", "quantity": 1}]}
+    {"request_id": "order-45-parcel-1", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
 
 order_handler! {
@@ -200,7 +200,7 @@ order_handler! {
     /// `hold_exceeded` if you would return more than was shipped, counting earlier returns. A
     /// return is logged as an `add`, whose reason defaults to `returned`.
     return_order, "/v1/orders/{order_id}/return", OrderReturn, OrderReturn::build_call,
-    {"request_id": "order-44-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}
+    {"request_id": "order-45-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
 
 order_handler! {
@@ -210,7 +210,7 @@ order_handler! {
     /// this works even if an item is sold out. If a hold has expired, and you have not locked the
     /// order or that record again since, the whole request fails with `hold_expired`.
     extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::build_call,
-    {"request_id": "order-44-extend", "expires_in": 600}
+    {"request_id": "order-45-extend", "expires_in": 600}
 }
 
 /// Runs an order request built from `lines`, and adds the records' SKUs to the response or the

@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::support::service::Running;
+use crate::support::files::Shop;
+use crate::support::service::{Client, Running};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_openapi_document_lists_the_routes_and_swagger_ui_is_served_locally() {
@@ -118,26 +119,48 @@ async fn every_openapi_field_has_an_example_and_the_request_examples_work() {
             );
         }
     }
-    // The examples work unchanged, in this order.
-    let example = |name: &str| schemas[name]["example"].clone();
-    running
-        .client
-        .put("/v1/stocks/1/0", json!({"product_id": 7, "stock": 10}))
-        .await
-        .ok();
-    running
-        .client
-        .post("/v1/stocks/1/0/lock", example("NewOperation"))
-        .await
-        .ok();
-    running
-        .client
-        .post("/v1/operations", example("Batch"))
-        .await
-        .ok();
-    running
-        .client
-        .post("/v1/stocks", example("NewRecords"))
-        .await
-        .ok();
+    send_examples(&running.client).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_request_examples_also_work_after_the_quick_start() {
+    let shop = Shop::sqlite();
+    shop.apply(include_str!("../../../sample.csv")).await;
+    let service = shop.serve().await;
+    let lines = json!({"lines": [{"sku": "TEE-M", "quantity": 2}]});
+    for path in ["/v1/orders/44/lock", "/v1/orders/44/reserve"] {
+        service.client.post(path, lines.clone()).await.ok();
+    }
+    send_examples(&service.client).await;
+}
+
+/// Sends the example of every request that has a body, in the order of an order's life.
+async fn send_examples(client: &Client) {
+    let mut description = client.get("/openapi.json").await.ok();
+    let record = "/v1/stocks/{variant_id}/{warehouse_id}";
+    let verbs = [
+        "lock", "extend", "unlock", "reserve", "release", "deduct", "return", "cancel",
+    ];
+    let mut routes = vec![record.to_owned(), format!("{record}/{{operation}}")];
+    routes.extend(["/v1/operations", "/v1/stocks", "/v1/skus/rename"].map(str::to_owned));
+    routes.extend(verbs.map(|verb| format!("/v1/orders/{{order_id}}/{verb}")));
+    for route in routes {
+        let method = if route == record { "put" } else { "post" };
+        let operation = description["paths"][&route][method].take();
+        let mut path = route;
+        for parameter in operation["parameters"].as_array().into_iter().flatten() {
+            let name = format!("{{{}}}", parameter["name"].as_str().unwrap());
+            path = path.replace(&name, parameter["example"].to_string().trim_matches('"'));
+        }
+        let content = &operation["requestBody"]["content"]["application/json"];
+        let schema = content["schema"]["$ref"].as_str().unwrap();
+        let of_schema = description.pointer(&format!("{}/example", &schema[1..]));
+        let body = content.get("example").or(of_schema).unwrap().clone();
+        match method {
+            "put" => client.put(&path, body).await.ok(),
+            _ => client.post(&path, body).await.ok(),
+        };
+    }
+    let left_out = description["paths"].to_string();
+    assert!(!left_out.contains("requestBody"), "an example was not sent");
 }

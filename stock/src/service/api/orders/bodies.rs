@@ -57,7 +57,7 @@ macro_rules! order_body {
 
 order_body! {
     /// A request to lock the lines of an order.
-    #[schema(example = json!({"request_id": "order-44-lock", "expires_in": 900, "customer": "drop-7:c17",
+    #[schema(example = json!({"request_id": "order-45-lock", "expires_in": 900, "customer": "drop-7:c17",
         "lines": [{"sku": "TEE-M", "quantity": 2, "limit": 2}, {"sku": "MUG", "quantity": 1}]}))]
     OrderLock {
         /// The lines, in the order in which to lock them.
@@ -81,13 +81,13 @@ order_body! {
 
 order_body! {
     /// A request to cancel an order.
-    #[schema(example = json!({"request_id": "order-44-cancel"}))]
+    #[schema(example = json!({"request_id": "order-45-cancel"}))]
     OrderCancellation {}
 }
 
 order_body! {
     /// A request that moves the units of an order.
-    #[schema(example = json!({"request_id": "order-44-paid"}))]
+    #[schema(example = json!({"request_id": "order-45-paid"}))]
     OrderMove {
         /// The units to move. If you omit this field, the request moves all the order's units.
         #[schema(value_type = Option<Vec<OrderLineInput>>, min_items = 1, max_items = 500)]
@@ -97,7 +97,7 @@ order_body! {
 
 order_body! {
     /// A request to restock shipped units.
-    #[schema(example = json!({"request_id": "order-44-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}))]
+    #[schema(example = json!({"request_id": "order-45-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}))]
     OrderReturn {
         #[schema(value_type = Vec<OrderLineInput>, min_items = 1, max_items = 500)]
         lines: BoundedList<OrderLineInput>,
@@ -106,7 +106,7 @@ order_body! {
 
 order_body! {
     /// A request to change when an order expires.
-    #[schema(example = json!({"request_id": "order-44-extend", "expires_in": 600}))]
+    #[schema(example = json!({"request_id": "order-45-extend", "expires_in": 600}))]
     OrderExtension {
         /// How many seconds from now the locked units expire, up to ten years.
         expires_in: Number,

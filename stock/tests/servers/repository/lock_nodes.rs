@@ -89,19 +89,22 @@ async fn no_lease_stays_on_the_lock_nodes_after_an_applied_or_rejected_change() 
     let ttl = 10 * PATIENCE;
     let lasting = lock_builder().nodes(nodes.iter().map(RedisServer::url));
     let repository = backend.redlocked(&lasting.ttl(ttl).max_ttl(ttl).build().unwrap());
-    let key = records::make(repository.as_ref(), 10).await;
-    for units in [1, 100] {
-        let _ = repository
-            .change(Change::new(key, Operation::Lock, records::quantity(units)))
-            .await;
-    }
-    // A majority has confirmed the release. The last node may get it later.
-    eventually(async || {
-        let mut left = 0;
+    let count_keys = async |pattern: &str| {
+        let mut found = 0;
         for node in &nodes {
-            left += node.keys("lock:*").await.len();
+            found += node.keys(pattern).await.len();
         }
-        left == 0
-    })
-    .await;
+        found
+    };
+    for (units, outcome) in [(1, Ok(1)), (100, Err("insufficient_stock"))] {
+        let key = records::make(repository.as_ref(), 10).await;
+        let changed = repository.change(records::lock(key, units)).await;
+        let changed = changed.map(|record| record.levels.locked());
+        assert_eq!(changed.map_err(|error| error.code().name()), outcome);
+        // A lease leaves the counter of its fencing tokens behind.
+        let counters = count_keys(&format!("redlock:*{}*", key.lock_key())).await;
+        assert!(counters >= 2, "locking {units} took no lease");
+        // A majority has confirmed the release. The last node may get it later.
+        eventually(async || count_keys("lock:*").await == 0).await;
+    }
 }

@@ -2,10 +2,10 @@
 
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use stock::store::{self, StoreError};
-use testkit::SqlDatabase;
+use testkit::{SqlDatabase, eventually};
 
-use crate::standalone::store::sqlite::migrate_four_times_at_once;
 use crate::support::backends::{Backend, open};
+use crate::support::program::run;
 use crate::support::records::{self, fresh_key, lock, make};
 
 #[tokio::test]
@@ -103,7 +103,31 @@ async fn check_constraints_reject_inconsistent_stock_levels() {
 #[tokio::test(flavor = "multi_thread")]
 async fn two_processes_that_start_at_once_migrate_once() {
     let database = SqlDatabase::shared().await.unwrap();
-    migrate_four_times_at_once(&database.url()).await;
+    let url = database.url();
+    // Hold the migration lock until both processes have found the database empty.
+    let mut gate = MySqlConnection::connect(&url).await.unwrap();
+    let lock = "DO GET_LOCK(CONCAT('stock:', SHA2(DATABASE(), 224)), 0)";
+    gate.execute(lock).await.unwrap();
+    let open_gate = async {
+        let waiting = "SELECT id FROM information_schema.processlist \
+                       WHERE db = DATABASE() AND state = 'User lock'";
+        eventually(async || database.query(waiting).await.unwrap().len() == 2).await;
+        gate.close().await.unwrap();
+    };
+    let settings = [("DATABASE_URL", &*url), ("RUST_LOG", "info")];
+    let migrate = || run(&["migrate"], &settings);
+    let (first, second, ()) = tokio::join!(migrate(), migrate(), open_gate);
+
+    let mut started = [first, second].map(|output| {
+        assert!(output.status.success(), "{output:?}");
+        let log = String::from_utf8(output.stderr).unwrap();
+        log.matches("migrating the database version=").count()
+    });
+    started.sort_unstable();
+    let finished = database.query("SELECT version FROM _sqlx_migrations WHERE success");
+    let files = concat!(env!("CARGO_MANIFEST_DIR"), "/migrations/mysql");
+    let all = std::fs::read_dir(files).unwrap().count();
+    assert_eq!((started, finished.await.unwrap().len()), ([0, all], all));
 }
 
 #[tokio::test]

@@ -44,7 +44,7 @@ async fn concurrent_migrations_of_a_new_sqlite_file_all_succeed() {
     }
 }
 
-pub(crate) async fn migrate_four_times_at_once(url: &str) {
+async fn migrate_four_times_at_once(url: &str) {
     let mut starts = tokio::task::JoinSet::new();
     for _ in 0..4 {
         let url = url.to_owned();

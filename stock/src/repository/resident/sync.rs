@@ -237,8 +237,11 @@ impl WriteBackTask {
             return Ok(false);
         };
         if !should_write {
-            let now = Instant::now();
-            state.election.note_oldest_order(oldest.stream_id, now);
+            if state.election.is_overdue(oldest.stream_id, Instant::now())
+                && self.belongs_to_database(oldest).await?
+            {
+                state.election.stand_in();
+            }
             return Ok(false);
         }
         if planted("resident-kept-out") {
@@ -247,6 +250,22 @@ impl WriteBackTask {
         self.meters.batch_sizes.record(orders.len() as f64);
         self.write_orders(&orders, &mut state.election).await?;
         Ok(true)
+    }
+
+    /// Whether this instance's database knows the order or its epoch. An instance with the wrong
+    /// `DATABASE_URL` must not stand in, because it would take the orders from the right database.
+    async fn belongs_to_database(&self, order: &PlacedOrder) -> Result<bool, RepositoryError> {
+        let Some(request) = &order.request else {
+            return Ok(false);
+        };
+        let store = self.db_repository.store();
+        let rows = store.read_many(&request.keys()).await?;
+        let mut epochs = rows.iter().filter_map(|row| row.resident_epoch);
+        if epochs.any(|epoch| request.resident_access.allows(epoch)) {
+            return Ok(true);
+        }
+        let ids = std::slice::from_ref(&request.request_id);
+        Ok(!store.find_requests(ids).await?.is_empty())
     }
 
     /// Reads the orders for a round that began `at` this time, and shows them to waiting callers.
@@ -280,8 +299,8 @@ impl WriteBackTask {
         election: &mut SyncElection,
     ) -> Result<(), RepositoryError> {
         let outcomes = join_all(orders.iter().map(|order| self.write_order(order))).await;
-        // Look only at the oldest order. Two instances may each write a part of the others, and
-        // then both would stand down.
+        // Look only at the oldest order. Two instances often each write a part of the others, and
+        // both would stand down.
         if matches!(outcomes.first(), Some(Ok((Some(answer), _))) if answer.replayed) {
             election.stand_down();
         }

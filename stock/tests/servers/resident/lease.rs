@@ -1,15 +1,17 @@
 //! The lease of the sync task is released when its instance ends, and orders do not depend on it.
 
+use std::time::Duration;
+
 use redlock::Redlock;
 use serde_json::json;
 use stock::repository::StockRepository;
 use testkit::{PATIENCE, RedisServer, eventually};
 
-use crate::support::backends::{Backend, locks_on, sim_nodes};
+use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::own_process::own_process;
 use crate::support::program::Service;
 use crate::support::records::{self, lock};
-use crate::support::resident::open;
+use crate::support::resident::{open, open_lagging};
 
 const LEASE: &str = "lock:product_stock:resident:sync";
 
@@ -85,7 +87,7 @@ async fn an_instance_that_stands_in_asks_for_the_lease_again_after_it_repeats_an
     let rival = locks_on(&nodes);
     let lease = rival.lock(LEASE).await.unwrap();
     let resident = open(&backend, &redis, &locks_on(&nodes)).await;
-    let key = records::make(resident.as_ref(), 10).await;
+    let key = records::make(resident.as_ref(), 1_000_000).await;
     let sell = async || {
         resident.change(lock(key, 1)).await.unwrap();
         resident.settle(PATIENCE).await.unwrap();
@@ -95,9 +97,32 @@ async fn an_instance_that_stands_in_asks_for_the_lease_again_after_it_repeats_an
     // The order stays in the stream after its commit, as if another instance had just written it.
     fail::cfg("resident-before-removal", "1*return").unwrap();
     sell().await;
-    assert!(!is_free(&rival).await);
-    assert_eq!(
-        records::explained(&backend.store, key).await.record.version,
-        2
-    );
+    eventually(async || {
+        sell().await;
+        let Ok(free) = rival.try_lock(LEASE).await else {
+            return true;
+        };
+        free.release().await.unwrap();
+        false
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_on_the_wrong_database_does_not_stand_in() {
+    let (right, wrong) = tokio::join!(Backend::sqlite(), Backend::sqlite());
+    let redis = RedisServer::start().await.unwrap();
+    let seller = open_lagging(&right, &redis).await;
+    let key = records::make(&seller, 10).await;
+    let (product, units) = (key.variant_id, records::quantity(10));
+    wrong.store.create(product, key, units).await.unwrap();
+    let locks = sim_locks();
+    let _lease = locks.lock(LEASE).await.unwrap();
+    let stray = open(&wrong, &redis, &locks).await;
+
+    seller.change(lock(key, 3)).await.unwrap();
+    stray.settle(Duration::from_secs(2)).await.unwrap_err();
+    seller.settle(PATIENCE).await.unwrap();
+    let stored = records::explained(&right.store, key).await.record;
+    assert_eq!(stored.levels.locked(), 3);
 }

@@ -68,17 +68,22 @@ impl SyncElection {
         self.lease.as_ref().is_some_and(|lease| lease.is_valid())
     }
 
-    /// Notes the oldest order while this instance is not writing, and stands in if that order has
-    /// waited too long.
-    pub(super) fn note_oldest_order(&mut self, stream_id: StreamId, now: Instant) {
-        self.oldest.take_if(|(seen, _)| *seen != stream_id);
-        let (_, since) = *self.oldest.get_or_insert((stream_id, now));
-        if now >= since + STAND_IN_DELAY && !planted("resident-never-stands-in") {
-            tracing::info!(
-                "resident orders are overdue; this instance will write them without the lease"
-            );
-            self.is_standing_in = true;
-        }
+    /// Notes the oldest order while this instance is not writing, and returns whether that order
+    /// has waited too long. If so, its wait starts over.
+    pub(super) fn is_overdue(&mut self, oldest: StreamId, now: Instant) -> bool {
+        self.oldest.take_if(|(seen, _)| *seen != oldest);
+        self.oldest.get_or_insert((oldest, now));
+        let overdue = self
+            .oldest
+            .take_if(|(_, since)| now >= *since + STAND_IN_DELAY);
+        overdue.is_some()
+    }
+
+    pub(super) fn stand_in(&mut self) {
+        tracing::info!(
+            "resident orders are overdue; this instance will write them without the lease"
+        );
+        self.is_standing_in = !planted("resident-never-stands-in");
     }
 
     /// Stops standing in, because another instance is writing the same orders.
@@ -102,16 +107,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_instance_stands_in_only_if_the_same_order_stays_the_oldest() {
+    async fn an_order_is_overdue_only_if_it_stays_the_oldest() {
         let redlock = Redlock::builder().node(SimNode::new("node")).build();
         let mut election = SyncElection::new(redlock.unwrap());
         let [first, second] = ["1-0", "1-1"].map(|id| StreamId::parse(id).unwrap());
         let start = Instant::now();
         for (order, delays) in [(first, 0), (second, 1), (second, 1)] {
-            election.note_oldest_order(order, start + delays * STAND_IN_DELAY);
-            assert!(!election.is_standing_in);
+            assert!(!election.is_overdue(order, start + delays * STAND_IN_DELAY));
         }
-        election.note_oldest_order(second, start + 2 * STAND_IN_DELAY);
-        assert!(election.is_standing_in);
+        assert!(election.is_overdue(second, start + 2 * STAND_IN_DELAY));
     }
 }

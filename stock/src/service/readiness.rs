@@ -146,12 +146,10 @@ async fn check_all_dependencies(instance: &Instance) -> ReadinessReport {
 /// still work in those cases.
 async fn check_database_writable(instance: &Instance) -> Option<Fault> {
     let store = instance.store();
+    let is_file = matches!(store.url(), DatabaseUrl::Sqlite(_));
     match timeout(CHECK_TIMEOUT, store.check_writable()).await {
         Ok(Err(error)) => {
-            let is_read_only_file = matches!(
-                (store.url(), &error),
-                (DatabaseUrl::Sqlite(_), StoreError::ReadOnly(_))
-            );
+            let is_read_only_file = is_file && matches!(error, StoreError::ReadOnly(_));
             let mut fault = Fault::from_error("database", store.url(), &error.into());
             if is_read_only_file {
                 fault.summary += &format!(" ({SQLITE_ACCESS_ADVICE})");
@@ -167,6 +165,8 @@ async fn check_database_writable(instance: &Instance) -> Option<Fault> {
             });
         }
         Ok(Ok(())) if !store.commits_hang() => return None,
+        // A read-only file fails at once, so the trial is only waiting for another writer.
+        Err(_) if is_file => return None,
         Ok(Ok(())) | Err(_) => {}
     }
     Some(Fault {

@@ -74,7 +74,12 @@ impl Store {
             match self.execute_in_transaction(probe).await {
                 // Only a connection that can write has to wait for another process.
                 Ok(_) | Err(StoreError::Conflict(_)) => commits.note_writable(),
-                Err(error) => return Err(error),
+                Err(error) => {
+                    // All connections of a process share the `-shm` file, which stays read-only
+                    // until the last of them has closed.
+                    self.reads.close_idle_sqlite_connections().await;
+                    return Err(error);
+                }
             }
         }
         Ok(())

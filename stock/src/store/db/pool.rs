@@ -56,6 +56,18 @@ impl Pool {
         }
     }
 
+    /// Closes the SQLite connections that are not in use.
+    #[cfg(feature = "service")]
+    pub(in crate::store) async fn close_idle_sqlite_connections(&self) {
+        let Self::Sqlite(pool, _) = self else {
+            return;
+        };
+        for connection in Vec::from_iter(std::iter::from_fn(|| pool.try_acquire())) {
+            // Ignore a failure, because the connection leaves the pool either way.
+            let _ = connection.close().await;
+        }
+    }
+
     /// How many connections can be in use at once.
     pub(in crate::store) fn connection_limit(&self) -> usize {
         let size = match self {

@@ -32,9 +32,25 @@ fn set_mode(path: &Path, mode: u32) {
 async fn an_instance_is_degraded_until_it_can_write_its_sqlite_file() {
     let shop = Shop::sqlite();
     shop.apply("sku,variant_id,qty\nMUG,1,5\n").await.is_clean();
-    let file = shop.folder.path().join("stock.db");
-    let url = format!("sqlite:{}", file.display());
-    set_mode(&file, 0o444);
+    is_degraded_while_files_are_read_only(&shop).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_is_degraded_until_it_can_write_the_files_that_a_killed_one_left() {
+    let shop = Shop::sqlite();
+    shop.serve().await.client.make(1, 5).await;
+    assert!(shop.folder.path().join("stock.db-shm").exists());
+    is_degraded_while_files_are_read_only(&shop).await;
+}
+
+async fn is_degraded_while_files_are_read_only(shop: &Shop) {
+    let set_modes = |mode| {
+        for file in fs::read_dir(&shop.folder).unwrap() {
+            set_mode(&file.unwrap().path(), mode);
+        }
+    };
+    let url = format!("sqlite:{}", shop.folder.path().join("stock.db").display());
+    set_modes(0o444);
     let service = Service::in_new_folder(unprivileged_stock(), &[("DATABASE_URL", &url)]).await;
     let client = &service.client;
     let lock = async || client.change(1, "lock", json!({"quantity": 1})).await;
@@ -51,9 +67,7 @@ async fn an_instance_is_degraded_until_it_can_write_its_sqlite_file() {
     rejected.has_detail(ADVICE);
     client.get("/v1/stocks/1/0").await.ok();
 
-    for file in fs::read_dir(&shop.folder).unwrap() {
-        set_mode(&file.unwrap().path(), 0o644);
-    }
+    set_modes(0o644);
     client.until_readyz_contains(READY).await;
     assert_eq!(lock().await.ok()["locked_stock"], 1);
     eventually(async || reports_writable(1).await).await;

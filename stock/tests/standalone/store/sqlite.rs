@@ -7,6 +7,7 @@ use stock::store::{self, StoreError};
 use tempfile::TempDir;
 
 use crate::support::backends::{Backend, migrated, open, sim_locks};
+use crate::support::program::Service;
 use crate::support::records::{self, fresh_key, lock};
 
 #[tokio::test]
@@ -32,6 +33,20 @@ async fn a_transaction_fails_with_a_conflict_if_the_sqlite_file_stays_locked() {
     assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
     holder.rollback().await;
     other_process.begin().await.unwrap().rollback().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_that_starts_while_another_process_writes_the_file_reports_no_fault() {
+    let backend = Backend::sqlite().await;
+    let settings = [
+        ("DATABASE_URL", &*backend.url),
+        ("STOCK_REPOSITORY", "row-lock"),
+    ];
+    let holder = backend.store.begin().await.unwrap();
+    let service = Service::start(&settings).await;
+    let readiness = service.client.until_readyz_contains(r#""database":"up""#);
+    assert_eq!(readiness.await.ok()["status"], "ready");
+    holder.rollback().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -100,8 +100,10 @@ impl<'a> RowCells<'a> {
                 .and_then(|()| self.parse_record_name())
                 .ok()
         };
+        // A row without a quantity at an unmapped location is no gap in another location's sum.
+        let may_be_part = content.is_err() || self.unnumbered_warehouse().is_none();
         let is_unattributed =
-            content.is_err() && name.is_none() && self.file.options.sums_repeated_rows();
+            name.is_none() && self.file.options.sums_repeated_rows() && may_be_part;
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
         RowEntry {
             line: self.line,

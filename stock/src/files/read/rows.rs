@@ -17,8 +17,8 @@ pub(crate) struct RowEntry<T> {
     pub(crate) content: Result<Option<T>, RowProblem>,
     /// The record that the row refers to, even if the row is invalid or has no quantity.
     pub(crate) name: Option<RecordName>,
-    /// For an invalid row without a `name`, if rows are added up: the variants that it may name,
-    /// in any warehouse.
+    /// For a row without a `name`, if rows are added up: the variants that it may name, in any
+    /// warehouse.
     pub(crate) guesses: Vec<RecordName>,
     pub(crate) cells_hash: u64,
     pub(crate) warnings: Vec<RowProblem>,

@@ -69,6 +69,7 @@ async fn negative_rows_are_summed_before_the_sum_is_raised_to_zero() {
 async fn a_sum_that_leaves_out_a_row_without_a_quantity_gets_a_warning() {
     for (file, flags) in [
         ("sku,qty\nB,60\nB,\nA,1\nBLANK,\n", ""),
+        ("sku,warehouse,qty\nB,0,60\nB,,\nA,0,1\nA,Depot,\n", ""),
         ("sku,product_id,qty\nB,7,60\nB,7,\nA,,1\n", "--regroup"),
         (
             "sku,stock,available_stock,counted\nB,100,100,60\nB,100,100,\nA,1,1,\n",

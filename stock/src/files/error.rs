@@ -57,7 +57,6 @@ pub(crate) struct RowProblem {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum WarningTopic {
     SimilarRow,
-    UncountedRow,
     SecondProduct,
     Shortage,
     Lookalike,

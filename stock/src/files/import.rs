@@ -2,9 +2,9 @@
 //!
 //! An import makes two passes over the file, and in both, `batches` looks up the rows in the
 //! inventory. The first pass, `survey`, finds what no single row can show: invalid rows further
-//! down, repeated rows (`repeats`), `incomplete` sums, similar SKUs (`lookalikes`) and records that
-//! are absent from the file. The second pass, [`Import`], builds a `plan` for each row and adds
-//! `warnings`, and then `writer` applies the plans. Absent records are handled last. In a
+//! down, repeated rows (`repeats`), `incomplete` records, similar SKUs (`lookalikes`) and records
+//! that are absent from the file. The second pass, [`Import`], builds a `plan` for each row and
+//! adds `warnings`, and then `writer` applies the plans. Absent records are handled last. In a
 //! `delivery`, each plan adds its units.
 
 mod batches;
@@ -121,8 +121,7 @@ impl<'a> Import<'a> {
             .buffered(MAX_CONCURRENT_LOG_READS)
             .try_collect()
             .await?;
-        let columns = self.file.columns();
-        let row_warnings = warnings::for_rows(self.inventory, columns, self.survey, &outcomes);
+        let row_warnings = warnings::for_rows(self.inventory, self.file, self.survey, &outcomes);
         warnings.extend(row_warnings.await?);
         warnings.sort_by_key(|warning| warning.line);
         Ok(BatchReport {
@@ -156,7 +155,7 @@ impl<'a> Import<'a> {
             Ok(None) => return Ok(RowOutcome::Blank),
             Err(problem) => return Ok(RowOutcome::Invalid(problem)),
         };
-        if let Err(problem) = self.survey.incomplete.check(&resolved, columns) {
+        if let Err(problem) = self.survey.incomplete.check(&resolved, self.file) {
             return Ok(RowOutcome::Invalid(problem));
         }
         let checked = match self.survey.relations.get(&entry.line) {

@@ -8,7 +8,7 @@ use crate::domain::record::StockRecord;
 use crate::domain::sku::Sku;
 use crate::files::error::RowProblem;
 use crate::files::quoting::quoted;
-use crate::files::read::columns::{ColumnRole, Columns};
+use crate::files::read::columns::ColumnRole;
 use crate::files::read::file::StockFile;
 use crate::files::read::reader::RowReader;
 use crate::files::read::rows::{RecordName, Row, RowEntry};
@@ -38,9 +38,9 @@ pub(super) struct Batch {
     pub(super) entries: Vec<RowEntry<ResolvedRow>>,
     /// The records that the rows refer to, even if a row is invalid or has no quantity.
     pub(super) named: Vec<StockKey>,
-    /// If rows are added up: the records that the invalid rows may be meant for.
+    /// The records that the invalid rows may be meant for.
     pub(super) invalid_targets: Vec<RowTarget>,
-    /// If rows are added up: the records of the rows that have nothing to add.
+    /// If rows are added up: the records of the valid rows that have no units to add.
     pub(super) uncounted_targets: Vec<RowTarget>,
 }
 
@@ -95,13 +95,11 @@ impl<'a> BatchReader<'a> {
         let look_up = |entry: RowEntry<Row>| entry.and_then(|row| known.resolve(row, self.file));
         let entries: Vec<_> = entries.into_iter().map(look_up).collect();
         let (mut invalid_targets, mut uncounted_targets) = (Vec::new(), Vec::new());
-        if self.file.options.sums_repeated_rows() {
-            for entry in &entries {
-                if entry.content.is_err() {
-                    invalid_targets.extend(known.targets_of_row(entry));
-                } else if is_uncounted(entry.valid_row(), self.file.columns()) {
-                    uncounted_targets.extend(known.targets_of_row(entry));
-                }
+        for entry in &entries {
+            if entry.content.is_err() {
+                invalid_targets.extend(known.targets_of_row(entry));
+            } else if is_uncounted(entry.valid_row(), self.file) {
+                uncounted_targets.extend(known.targets_of_row(entry));
             }
         }
         Ok(Some(Batch {
@@ -113,12 +111,13 @@ impl<'a> BatchReader<'a> {
     }
 }
 
-/// Whether a valid row has nothing to add to its record's count. In an export, `expected` is the
-/// stock of the whole record, so it cannot stand in for one row's count.
-fn is_uncounted(resolved: Option<&ResolvedRow>, columns: &Columns) -> bool {
-    resolved.is_none_or(|ResolvedRow { row, .. }| {
-        row.quantity.is_none() && (row.expected.is_none() || columns.is_export())
-    })
+/// Whether a valid row leaves a gap in its record's sum. In an export, `expected` is the stock of
+/// the whole record, so it cannot replace one row's count.
+fn is_uncounted(resolved: Option<&ResolvedRow>, file: &StockFile) -> bool {
+    let has_no_units = |ResolvedRow { row, .. }: &ResolvedRow| {
+        row.quantity.is_none() && (row.expected.is_none() || file.columns().is_export())
+    };
+    file.options.sums_repeated_rows() && resolved.is_none_or(has_no_units)
 }
 
 /// Chooses the number of rows per batch.
@@ -262,7 +261,8 @@ impl StoredBatchData {
         let cause = if may_be_damaged_copy(sku, other) {
             format!(
                 "the wrong encoding or a spreadsheet may have changed this SKU, because variant \
-                 {named} has the SKU {stored}; correct it. If the item really has a new SKU, {rename}"
+                 {named} has the SKU {stored}; correct it, and open exports as UTF-8 with SKUs as \
+                 text. If the item really has a new SKU, {rename}"
             )
         } else {
             format!("variant {named} has the SKU {stored}; to rename it, {rename}")

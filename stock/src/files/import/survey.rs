@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::batches::BatchReader;
-use super::incomplete::IncompleteSums;
+use super::incomplete::IncompleteRecords;
 use super::lookalikes::{Lookalikes, NewSkus};
 use super::repeats::{RepeatFinder, RowRelation};
 use crate::domain::operation::{Id, StockKey};
@@ -18,7 +18,7 @@ pub(crate) struct FirstPassFindings {
     pub(super) from_line: u64,
     pub(super) relations: HashMap<u64, RowRelation>,
     pub(super) lookalikes: HashMap<u64, String>,
-    pub(super) incomplete: IncompleteSums,
+    pub(super) incomplete: IncompleteRecords,
     pub(crate) stock: StockBeforeImport,
     /// Whether a row in `from_line` or later is invalid.
     pub(crate) has_invalid_rows: bool,
@@ -55,7 +55,7 @@ impl FirstPassFindings {
         let mut batches = BatchReader::new(inventory, file)?;
         let mut repeats = RepeatFinder::default();
         let mut new_skus = NewSkus::default();
-        let mut incomplete = IncompleteSums::default();
+        let mut incomplete = IncompleteRecords::default();
         let mut named = Vec::new();
         let mut has_invalid_rows = false;
         while let Some(batch) = batches.next(0).await? {
@@ -70,8 +70,8 @@ impl FirstPassFindings {
                 }
             }
             named.extend(batch.named);
-            incomplete.invalid.add(batch.invalid_targets);
-            incomplete.uncounted.add(batch.uncounted_targets);
+            incomplete.invalid.add(&batch.invalid_targets);
+            incomplete.uncounted.add(&batch.uncounted_targets);
             progress();
         }
         let mut relations = repeats.into_relations(file.columns());

@@ -17,10 +17,11 @@ use crate::inventory::{Error, Inventory};
 /// The warnings about the rows of a batch, including those that confirm the present stock.
 pub(super) async fn for_rows(
     inventory: &Inventory,
-    columns: &Columns,
+    file: &StockFile,
     survey: &FirstPassFindings,
     outcomes: &[RowOutcome],
 ) -> Result<Vec<RowProblem>, Error> {
+    let columns = file.columns();
     let plans = Vec::from_iter(outcomes.iter().filter_map(|outcome| match outcome {
         RowOutcome::Unchanged(plan) => plan.as_deref(),
         other => other.plan(),
@@ -34,7 +35,7 @@ pub(super) async fn for_rows(
     let mut warnings = Vec::new();
     for plan in plans {
         warnings.extend(lookalike_name_warning(plan, columns, survey));
-        warnings.extend(survey.incomplete.warning(plan, columns));
+        warnings.extend(survey.incomplete.warning(plan, file));
         warnings.extend(shortage_warning(plan, columns));
         let is_count = plan.row.quantity.is_some() && plan.adds.is_none();
         if plan.creates_record() || is_count {

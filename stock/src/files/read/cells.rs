@@ -28,6 +28,9 @@ const UNTRACKED_ITEM_WARNING: &str = "the other system does not track this item,
 
 const NEGATIVE_QUANTITY_ERROR: &str = "a negative number; --negative zero reads it as 0";
 
+const NEGATIVE_PART_ERROR: &str = "a negative number; --negative zero subtracts it from the \
+    record's other rows, and reads a negative sum as 0";
+
 const PLUS_SIGN_WARNING: &str = "the import sets the stock to this number rather than adding it; \
     to book a delivery, use --add ID";
 
@@ -100,10 +103,7 @@ impl<'a> RowCells<'a> {
                 .and_then(|()| self.parse_record_name())
                 .ok()
         };
-        // A row without a quantity at an unmapped location is no gap in another location's sum.
-        let may_be_part = content.is_err() || self.unnumbered_warehouse().is_none();
-        let is_unattributed =
-            name.is_none() && self.file.options.sums_repeated_rows() && may_be_part;
+        let is_unattributed = name.is_none() && self.file.options.sums_repeated_rows();
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
         RowEntry {
             line: self.line,
@@ -391,16 +391,20 @@ impl<'a> RowCells<'a> {
 
     fn parse_quantity_at(&self, position: Option<usize>) -> Result<Option<Quantity>, RowProblem> {
         let text = self.text(position);
+        let is_summed = self.file.options.sums_repeated_rows();
         let number = match self.parse_number_at(position) {
             Ok(number) => number,
             Err(_) if is_one_of(text, &NO_QUANTITY_WORDS) => return Ok(None),
             Err(_) if is_one_of(text, &SOLD_OUT_WORDS) => 0,
             Err(NumberError::Negative) if self.file.options.negative == Negative::Zero => 0,
-            Err(NumberError::Negative) if !self.is_delivery() => {
+            Err(NumberError::Negative) if !is_summed => {
                 return Err(self.cell_problem(position, NEGATIVE_QUANTITY_ERROR));
             }
+            Err(NumberError::Negative) if !self.is_delivery() => {
+                return Err(self.cell_problem(position, NEGATIVE_PART_ERROR));
+            }
             Err(error @ NumberError::Text)
-                if !self.is_delivery() && position == self.position(ColumnRole::Quantity) =>
+                if !is_summed && position == self.position(ColumnRole::Quantity) =>
             {
                 return Err(self.cell_problem(position, format_args!("{error}; {EMPTY_CELL_HINT}")));
             }

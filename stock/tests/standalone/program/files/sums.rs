@@ -1,6 +1,8 @@
-//! With `--repeats add`, a record is set from all of its rows, or skipped, or gets a warning.
+//! A record is set from all of its rows, or skipped, or gets a warning.
 
 use crate::support::files::{Said, Shop, levels};
+
+const WITHOUT_LINE_3: &str = "`B` in warehouse 0 is set without line 3";
 
 /// Imports a file while `B` has 100 units. Checks that its row `A` is applied. Returns the output,
 /// and the stock of `B`.
@@ -69,7 +71,7 @@ async fn negative_rows_are_summed_before_the_sum_is_raised_to_zero() {
 async fn a_sum_that_leaves_out_a_row_without_a_quantity_gets_a_warning() {
     for (file, flags) in [
         ("sku,qty\nB,60\nB,\nA,1\nBLANK,\n", ""),
-        ("sku,warehouse,qty\nB,0,60\nB,,\nA,0,1\nA,Depot,\n", ""),
+        ("sku,warehouse,qty\nB,0,60\nB,,\nA,0,1\n", ""),
         ("sku,product_id,qty\nB,7,60\nB,7,\nA,,1\n", "--regroup"),
         (
             "sku,stock,available_stock,counted\nB,100,100,60\nB,100,100,\nA,1,1,\n",
@@ -77,12 +79,31 @@ async fn a_sum_that_leaves_out_a_row_without_a_quantity_gets_a_warning() {
         ),
     ] {
         let (said, stock) = sum(file, flags).await;
-        said.complains("warning: line 2", "line 3 has no quantity for `B`");
+        said.complains("warning: line 2", WITHOUT_LINE_3);
         assert_eq!(
-            said.errors.matches("has no quantity").count(),
+            said.errors.matches("is set without").count(),
             1,
             "{said:#?}"
         );
         assert_eq!((said.status, stock), (Some(0), 60), "{file}: {said:#?}");
+    }
+}
+
+#[tokio::test]
+async fn every_record_that_is_set_from_only_one_of_its_rows_is_named() {
+    for (second, flag, advice) in [
+        ("", "--repeats=add", "enter its units"),
+        ("4O", "--skip-invalid", "use --repeats add"),
+    ] {
+        let rows = (0..25).map(|item| format!("S{item},60\nS{item},{second}\n"));
+        let file = format!("sku,qty\n{}", String::from_iter(rows));
+        let said = Shop::sqlite().import(file, &[flag]).await;
+        for item in 0..25 {
+            said.complains(
+                "warning",
+                &format!("`S{item}` in warehouse 0 is set without"),
+            );
+        }
+        said.complains("warning: line 2,", advice);
     }
 }

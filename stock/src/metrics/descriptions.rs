@@ -146,7 +146,7 @@ const METRICS: &[MetricDescription] = &[
         name: "stock_database_writable",
         kind: MetricKind::Gauge,
         labels: "",
-        help: "1 if the current host accepts writes, has space and completes commits (SQLite: the file is readable and has space), else 0",
+        help: "1 if the current host accepts writes, has space and completes commits (SQLite: the file is writable and has space), else 0",
     },
     MetricDescription {
         name: "stock_schema_is_newer",

@@ -209,7 +209,7 @@ pub(super) struct HoldsQuery {
 /// Includes closed and expired holds.
 #[utoipa::path(
     get, path = "/v1/orders/{order_id}/holds", tag = "orders",
-    params(("order_id" = String, Path, min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "42"), HoldsQuery),
+    params(("order_id" = String, Path, min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "45"), HoldsQuery),
     responses((status = 200, description = "A page of holds", body = List<HoldItem>))
 )]
 async fn list_holds(

@@ -8,6 +8,7 @@
 //! `delivery`, each plan adds its units.
 
 mod batches;
+mod damaged_skus;
 mod delivery;
 mod incomplete;
 mod lookalikes;

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::lookalikes::may_be_damaged_copy;
+use super::damaged_skus::may_be_damaged_copy;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::Sku;

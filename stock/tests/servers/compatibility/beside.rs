@@ -2,6 +2,7 @@
 //! the release, and runs these tests.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use releases::programs;
@@ -211,6 +212,8 @@ async fn old_and_new_resident_instances_take_payments_without_a_quorum() -> anyh
     node.kill().await?;
     for first in (1..ORDERS).step_by(16) {
         try_join_all((first..ORDERS).take(16).map(buy)).await?;
+        // Spread the orders over twice the two seconds for which the release's lease stays valid.
+        tokio::time::sleep(Duration::from_millis(400)).await;
     }
     let record = instances[1].expect(&get("/v1/stocks/1/0")).await?;
     assert_eq!(record["reserved_stock"], ORDERS);

@@ -133,3 +133,53 @@ fn leaves_reads_working(error: &StoreError) -> bool {
         StoreError::ReadOnly(_) | StoreError::Full(_) | StoreError::Conflict(_)
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::store::db::pool::Pool;
+
+    async fn open(folder: &TempDir) -> Arc<Store> {
+        let url = format!("sqlite:{}", folder.path().join("stock.db").display());
+        let store = crate::store::open(&url.parse().unwrap()).await.unwrap();
+        store.migrate().await.unwrap();
+        store
+    }
+
+    /// Changes a setting of the write connection, until that connection is closed.
+    async fn set_on_writer(store: &Store, pragma: &'static str) {
+        let Pool::Sqlite(writer, _) = &store.transactions else {
+            unreachable!("the store is a file");
+        };
+        sqlx::query(pragma).execute(writer).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_sqlite_file_is_checked_again_after_a_rejected_write() {
+        let folder = TempDir::new().unwrap();
+        let store = open(&folder).await;
+        store.check_writable().await.unwrap();
+        set_on_writer(&store, "PRAGMA query_only = ON").await;
+        store.begin().await.map(drop).unwrap_err();
+        set_on_writer(&store, "PRAGMA query_only = ON").await;
+        let checked = store.check_writable().await;
+        assert!(
+            matches!(checked, Err(StoreError::ReadOnly(_))),
+            "{checked:?}"
+        );
+        store.check_writable().await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_sqlite_file_that_another_process_is_writing_counts_as_writable() {
+        let folder = TempDir::new().unwrap();
+        let (store, other) = (open(&folder).await, open(&folder).await);
+        let _writing = other.begin().await.unwrap();
+        set_on_writer(&store, "PRAGMA busy_timeout = 0").await;
+        store.check_writable().await.unwrap();
+    }
+}

@@ -11,7 +11,7 @@ use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::own_process::own_process;
 use crate::support::program::Service;
 use crate::support::records::{self, lock};
-use crate::support::resident::{open, open_lagging};
+use crate::support::resident::{ORDERS, open, open_lagging};
 
 const LEASE: &str = "lock:product_stock:resident:sync";
 
@@ -124,5 +124,28 @@ async fn an_instance_on_the_wrong_database_does_not_stand_in() {
     stray.settle(Duration::from_secs(2)).await.unwrap_err();
     seller.settle(PATIENCE).await.unwrap();
     let stored = records::explained(&right.store, key).await.record;
+    assert_eq!(stored.levels.locked(), 3);
+}
+
+/// Redis returns to a snapshot with an order that was written since, in an epoch that has ended.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_stands_in_for_a_logged_order_of_an_earlier_epoch() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let seller = open_lagging(&backend, &redis).await;
+    let key = records::make(&seller, 10).await;
+    seller.change(lock(key, 3)).await.unwrap();
+    redis.command(&["COPY", ORDERS, "snapshot"]).await.unwrap();
+    seller.release(key).await.unwrap();
+    seller.close(PATIENCE).await.unwrap();
+    redis
+        .command(&["RENAME", "snapshot", ORDERS])
+        .await
+        .unwrap();
+
+    let locks = sim_locks();
+    let _lease = locks.lock(LEASE).await.unwrap();
+    let resident = open(&backend, &redis, &locks).await;
+    resident.settle(PATIENCE).await.unwrap();
+    let stored = records::explained(&backend.store, key).await.record;
     assert_eq!(stored.levels.locked(), 3);
 }

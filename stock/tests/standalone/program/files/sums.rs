@@ -107,3 +107,10 @@ async fn every_record_that_is_set_from_only_one_of_its_rows_is_named() {
         said.complains("warning: line 2,", advice);
     }
 }
+
+#[tokio::test]
+async fn a_row_at_an_unmapped_location_does_not_keep_its_sku_from_being_absent() {
+    let file = "sku,warehouse,qty\nB,Depot,4\nA,0,1\n";
+    let (said, stock) = sum(file, "--skip-invalid --absent zero").await;
+    assert_eq!(stock, 0, "{said:#?}");
+}

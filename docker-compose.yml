@@ -29,10 +29,6 @@ x-lock-node: &lock-node
 # The instances need a token, because other machines can connect to them.
 x-stock: &stock
   image: ${STOCK_IMAGE:-stock}
-  build:
-    # The folder with the Dockerfile and the files that it copies.
-    context: ${STOCK_BUILD_CONTEXT:-.}
-    target: ${STOCK_BUILD_TARGET:-service}
   # The two public tokens apply only if you have set no token of your own. Compose 1 cannot express this condition.
   entrypoint:
     - sh
@@ -79,7 +75,7 @@ x-stock: &stock
     # For Prometheus, add monitor:… to STOCK_TOKENS, and write that token in config/token.
     STOCK_API_TOKEN: ${STOCK_API_TOKEN:-for-a-machine-of-ones-own}
     STOCK_TOKENS: ${STOCK_TOKENS:-}
-  depends_on:
+  depends_on: &servers
     mysql:
       condition: service_healthy
     cache:
@@ -88,9 +84,19 @@ x-stock: &stock
 services:
   stock-1:
     <<: *stock
+    # Only this service builds the image, because two concurrent builds of one tag can fail with "already exists".
+    build:
+      # The folder with the Dockerfile and the files that it copies.
+      context: ${STOCK_BUILD_CONTEXT:-.}
+      target: ${STOCK_BUILD_TARGET:-service}
     ports: ["127.0.0.1:${STOCK_1_PORT:-8081}:8080"]
   stock-2:
     <<: *stock
+    depends_on:
+      <<: *servers
+      # Makes Compose build the image before this service looks for it.
+      stock-1:
+        condition: service_started
     ports: ["127.0.0.1:${STOCK_2_PORT:-8082}:8080"]
 
   prometheus:

@@ -359,6 +359,9 @@ impl Instance {
 #[tokio::test(flavor = "multi_thread")]
 async fn compose_brings_up_a_system_that_works() {
     let project = Project::new();
+    // Two builds of one tag collide on engines that run them concurrently.
+    let config = project.compose(&["config"]).await;
+    assert_eq!(config.matches(" build:\n").count(), 1, "{config}");
     project.up().await;
     let containers = [
         project.container("stock-1").await,

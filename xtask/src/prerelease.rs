@@ -8,7 +8,7 @@ use clap::ValueEnum;
 
 use crate::command::{announce, cargo, root, run, succeeds};
 use crate::shared_servers::{Kind, SharedServers};
-use crate::{containers, features, oldest_dependencies, python, release, suites};
+use crate::{containers, features, needs, oldest_dependencies, python, release, setup, suites};
 
 /// The oldest version of Rust that `redlock` supports.
 const OLDEST_RUST: &str = "1.88";
@@ -133,11 +133,13 @@ fn check_advisories() -> Outcome {
     if !succeeds(git.env("GIT_TERMINAL_PROMPT", "0"), Duration::from_secs(30)) {
         return Outcome::NotRun(format!("{ADVISORIES} cannot be reached"));
     }
-    let check = |python: std::path::PathBuf| {
-        let mut deny = Command::new(python.with_file_name("cargo-deny"));
-        run(deny.args(["check", "advisories"]).current_dir(root()))
-    };
-    python::environment().and_then(check).into()
+    run_cargo_deny().into()
+}
+
+fn run_cargo_deny() -> anyhow::Result<()> {
+    setup::install(&setup::packages_to_install(&[&needs::PYTHON])?)?;
+    let mut deny = Command::new(python::environment()?.with_file_name("cargo-deny"));
+    run(deny.args(["check", "advisories"]).current_dir(root()))
 }
 
 fn test_store_on(image: &'static str) -> Outcome {

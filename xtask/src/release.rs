@@ -7,7 +7,7 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, ensure};
 
 use crate::command::{announce, cargo, root, run, target};
-use crate::{api, recordings, setup};
+use crate::{api, needs, recordings, setup};
 
 /// The releases without a recording of their own, because they added no API, route or format.
 const UNRECORDED_RELEASES: [&str; 1] = ["9bff7ae"];
@@ -44,6 +44,7 @@ pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<()> {
         releases.extend(UNRECORDED_RELEASES.map(str::to_owned));
     }
     setup::nextest()?;
+    setup::install(&setup::packages_to_install(&needs::SHORT)?)?;
     for release in &releases {
         let programs = build(release)?;
         announce(&format!("{release} beside the present version"));

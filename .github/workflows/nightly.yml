@@ -18,7 +18,7 @@ jobs:
         check: [features, oldest-rust, oldest-dependencies, advisories, beside]
     runs-on: ubuntu-24.04
     container:
-      image: rust:1-bookworm
+      image: rust:1.95-bookworm
       options: --init
     timeout-minutes: 180
     steps:
@@ -50,6 +50,7 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
       - run: cargo test --locked -p redlock
 
   windows:
@@ -60,6 +61,7 @@ jobs:
         shell: bash
     steps:
       - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
       - run: cargo check --locked -p redlock --features cluster,metrics,sentinel,sim,tls
       - name: The command says that it needs Unix
         run: |

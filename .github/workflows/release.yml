@@ -32,14 +32,25 @@ jobs:
     needs: draft
     strategy:
       matrix:
-        # The programs run with the C library of these systems, or a newer one.
-        system: [ubuntu-22.04, ubuntu-22.04-arm]
+        system: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.system }}
     permissions:
       contents: write
     steps:
       - uses: actions/checkout@v5
-      - run: cargo xtask archive --tag "$GITHUB_REF_NAME"
+      # Programs built on the runner itself would need its newer glibc.
+      - name: Build the archive on Debian 12
+        env:
+          RUSTUP_TOOLCHAIN: 1.95.0
+        run: |
+          docker run --rm --env RUSTUP_TOOLCHAIN --volume "$PWD:/build" --workdir /build \
+            "rust:$RUSTUP_TOOLCHAIN-bookworm" cargo xtask archive --tag "$GITHUB_REF_NAME"
+      - name: Check that the programs need only glibc 2.34
+        shell: bash
+        run: |
+          needed=$(objdump -p target/release/{redlock,stock} | grep -oP 'GLIBC_\K[0-9.]+' | sort -V | tail -n 1)
+          echo "The programs need glibc $needed"
+          dpkg --compare-versions "$needed" le 2.34
       - run: gh release upload "$GITHUB_REF_NAME" target/archive/*.tar.gz*
         env:
           GH_TOKEN: ${{ github.token }}

@@ -1,8 +1,15 @@
 name: Set up
-description: Restores the built dependencies, and installs the test runner without compiling it.
+description: Selects the tested Rust, restores the built dependencies, and installs the test runner without compiling it.
 runs:
   using: composite
   steps:
+    # The variable overrides rust-toolchain.toml, whose `stable` would bring new lints with each Rust release.
+    - name: Select the Rust version of Cargo.toml
+      shell: bash
+      run: |
+        version=$(grep '^rust-version' Cargo.toml | cut -d '"' -f 2)
+        rustup toolchain install "$version" --profile minimal --component clippy,rustfmt --no-self-update
+        echo "RUSTUP_TOOLCHAIN=$version" >> "$GITHUB_ENV"
     - uses: Swatinem/rust-cache@v2
     - uses: taiki-e/install-action@v2
       with:

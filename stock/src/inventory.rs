@@ -86,6 +86,27 @@ impl Inventory {
     }
 
     /// Returns a record, from the nearest cache that has it.
+    ///
+    /// # Examples
+    ///
+    /// Units in a cart are still in stock, but no longer available.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("TEE-M", 10).await?;
+    /// inventory.order("42").lock([("TEE-M", 2)]).await?;
+    ///
+    /// let shirts = inventory.get("TEE-M").await?;
+    /// assert_eq!(shirts.available(), 8);
+    /// assert_eq!(shirts.levels.locked(), 2);
+    /// assert_eq!(shirts.levels.stock(), 10);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn get(&self, name: impl Into<RecordName>) -> Result<StockRecord, Error> {
         Ok(self.read(name).await?.record)
     }

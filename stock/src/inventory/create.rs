@@ -47,6 +47,30 @@ pub struct Created {
 impl Inventory {
     /// Creates a record with `stock` available units. Can be retried: see
     /// [`create_all`](Self::create_all).
+    ///
+    /// # Examples
+    ///
+    /// A SKU alone names the record in warehouse 0. Use a [`RecordName`] for another warehouse.
+    ///
+    /// ```
+    /// use stock::RecordName;
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// let shirts = inventory.create("TEE-M", 10).await?;
+    /// assert_eq!(shirts.available(), 10);
+    ///
+    /// let in_outlet = inventory.create(RecordName::sku("TEE-M").warehouse(2), 4).await?;
+    /// assert_eq!(in_outlet.available(), 4);
+    ///
+    /// // A retry returns the existing record, and adds no units.
+    /// assert_eq!(inventory.create("TEE-M", 10).await?, shirts);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn create(
         &self,
         name: impl Into<RecordName>,

@@ -80,6 +80,32 @@ pub enum ErrorKind {
 
 impl Error {
     /// The stable name of this kind of error, as the HTTP service gives it.
+    ///
+    /// # Examples
+    ///
+    /// Match on the code rather than the message, whose wording can change.
+    ///
+    /// ```
+    /// use stock::domain::code::Code;
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("TEE-M", 2).await?;
+    /// let order = inventory.order("42");
+    ///
+    /// let too_many = order.lock([("TEE-M", 3)]).await.unwrap_err();
+    /// assert_eq!(too_many.code(), Code::InsufficientStock);
+    /// assert_eq!(too_many.code().name(), "insufficient_stock");
+    /// assert_eq!(too_many.available(), Some(2));
+    ///
+    /// let unknown_sku = order.lock([("TEE-XL", 1)]).await.unwrap_err();
+    /// assert_eq!(unknown_sku.code(), Code::NotFound);
+    /// # Ok(())
+    /// # }
+    /// ```
     #[must_use]
     pub fn code(&self) -> Code {
         match self.kind() {

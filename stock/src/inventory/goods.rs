@@ -21,6 +21,27 @@ pub struct Adjustment {
 
 impl Inventory {
     /// Adds units that were received.
+    ///
+    /// # Examples
+    ///
+    /// With a [request id](Call::request_id), a delivery counts once, even if you retry it.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("TEE-M", 10).await?;
+    ///
+    /// let shirts = inventory.add("TEE-M", 5).request_id("delivery-7-TEE-M").await?;
+    /// assert_eq!(shirts.available(), 15);
+    ///
+    /// inventory.add("TEE-M", 5).request_id("delivery-7-TEE-M").await?;
+    /// assert_eq!(inventory.get("TEE-M").await?.available(), 15);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn add(&self, name: impl Into<RecordName>, quantity: u64) -> Call<'_, Adjustment> {
         let change = |key, quantity| Change::new(key, Operation::Add, quantity);
         let name = name.into();
@@ -39,6 +60,29 @@ impl Inventory {
     ///
     /// The log records this as a reset to the lower stock, with the reason `removed` unless another
     /// one is set.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use stock::domain::code::Code;
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("MUG", 10).await?;
+    ///
+    /// let mugs = inventory.remove("MUG", 3).reason("damaged").request_id("loss-1").await?;
+    /// assert_eq!(mugs.available(), 7);
+    ///
+    /// // An order holds six of the seven mugs, so only one more can be written off.
+    /// inventory.order("42").lock([("MUG", 6)]).await?;
+    /// let error = inventory.remove("MUG", 2).request_id("loss-2").await.unwrap_err();
+    /// assert_eq!(error.code(), Code::InsufficientStock);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn remove(&self, name: impl Into<RecordName>, quantity: u64) -> Call<'_, Adjustment> {
         let (name, change) = (name.into(), Change::remove);
         Call::new(

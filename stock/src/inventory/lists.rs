@@ -101,6 +101,36 @@ pub(crate) struct ChangePage {
 impl Inventory {
     /// Returns a page of records from the database, oldest first unless the selection has another
     /// order. `cursor` is the `next` of the previous page.
+    ///
+    /// # Examples
+    ///
+    /// Keep passing `next` as the cursor until it is `None`.
+    ///
+    /// ```
+    /// use stock::Selection;
+    /// use stock::domain::sku::Sku;
+    /// use stock::store::PageSize;
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// for sku in ["TEE-M", "TEE-L", "MUG"] {
+    ///     inventory.create(sku, 10).await?;
+    /// }
+    /// let size = PageSize::clamped(2);
+    ///
+    /// let first = inventory.list(&Selection::all(), None, size).await?;
+    /// assert_eq!(first.items.len(), 2);
+    ///
+    /// let second = inventory.list(&Selection::all(), first.next, size).await?;
+    /// assert_eq!(second.items[0].sku, Some(Sku::new("MUG")?));
+    /// assert_eq!(second.items[0].item.available(), 10);
+    /// assert_eq!(second.next, None);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn list(
         &self,
         selection: &Selection,

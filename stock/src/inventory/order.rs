@@ -122,6 +122,36 @@ impl Inventory {
 impl<'a> Order<'a> {
     /// The order was placed: locks these lines, in addition to what it holds. For a cart that can
     /// change, add [`replace`](Call::replace). A line is a pair of SKU and quantity, or a [`Line`].
+    ///
+    /// # Examples
+    ///
+    /// Whenever the cart changes, send all of its lines with a new request id.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("TEE-M", 10).await?;
+    /// inventory.create("MUG", 5).await?;
+    /// let order = inventory.order("42");
+    /// let expiry = Duration::from_secs(15 * 60);
+    ///
+    /// let cart = [("TEE-M", 2), ("MUG", 1)];
+    /// order.lock(cart).replace().expires_in(expiry).request_id("42-cart-1").await?;
+    /// assert_eq!(inventory.get("MUG").await?.available(), 4);
+    ///
+    /// // The customer adds a shirt and removes the mug.
+    /// let cart = [("TEE-M", 3)];
+    /// order.lock(cart).replace().expires_in(expiry).request_id("42-cart-2").await?;
+    /// assert_eq!(inventory.get("TEE-M").await?.available(), 7);
+    /// assert_eq!(inventory.get("MUG").await?.available(), 5);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn lock(&self, lines: impl IntoIterator<Item = impl Into<Line>>) -> Call<'a, LockOrder> {
         let lock = LockOrder {
             order_id: self.id.clone(),
@@ -139,6 +169,30 @@ impl<'a> Order<'a> {
     /// With [`lines`](Call::lines), a late payment succeeds too: it locks the expired units again,
     /// or fails with `insufficient_stock`. It never takes more than those, so a second payment
     /// takes nothing.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("TEE-M", 10).await?;
+    /// let order = inventory.order("42");
+    /// order.lock([("TEE-M", 2)]).request_id("42-cart-1").await?;
+    ///
+    /// order.reserve().lines([("TEE-M", 2)]).request_id("42-paid").await?;
+    /// let levels = inventory.get("TEE-M").await?.levels;
+    /// assert_eq!(levels.locked(), 0);
+    /// assert_eq!(levels.reserved(), 2);
+    ///
+    /// // If the payment provider notifies you twice, the second call changes nothing.
+    /// let again = order.reserve().lines([("TEE-M", 2)]).request_id("42-paid").await?;
+    /// assert!(again.replayed);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn reserve(&self) -> Call<'a, MoveOrder> {
         self.move_order_call(Ok(Verb::Reserve))
     }
@@ -148,6 +202,30 @@ impl<'a> Order<'a> {
     /// [lock](Self::lock) opens the order again.
     ///
     /// Succeeds for a known order in any state, and fails with `not_found` for an unknown one.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use stock::domain::code::Code;
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("TEE-M", 10).await?;
+    /// let order = inventory.order("42");
+    /// order.lock([("TEE-M", 2)]).request_id("42-cart-1").await?;
+    ///
+    /// order.cancel().request_id("42-cancelled").await?;
+    /// assert_eq!(inventory.get("TEE-M").await?.available(), 10);
+    ///
+    /// // A payment that arrives now gets no units, so you must refund it.
+    /// let payment = order.reserve().lines([("TEE-M", 2)]).request_id("42-paid").await;
+    /// assert_eq!(payment.unwrap_err().code(), Code::HoldNotFound);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn cancel(&self) -> Call<'a, MoveOrder> {
         self.move_order_call(Ok(Verb::Cancel))
     }
@@ -164,6 +242,31 @@ impl<'a> Order<'a> {
     }
 
     /// The order was shipped: deducts all its reserved units.
+    ///
+    /// # Examples
+    ///
+    /// To ship only part of an order, name its [`lines`](Call::lines).
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("TEE-M", 10).await?;
+    /// let order = inventory.order("42");
+    /// order.lock([("TEE-M", 3)]).request_id("42-cart-1").await?;
+    /// order.reserve().lines([("TEE-M", 3)]).request_id("42-paid").await?;
+    ///
+    /// order.deduct().lines([("TEE-M", 1)]).request_id("42-parcel-1").await?;
+    /// assert_eq!(inventory.get("TEE-M").await?.levels.stock(), 9);
+    ///
+    /// // The second parcel has the rest.
+    /// order.deduct().request_id("42-parcel-2").await?;
+    /// assert_eq!(inventory.get("TEE-M").await?.levels.stock(), 7);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn deduct(&self) -> Call<'a, MoveOrder> {
         self.move_order_call(Ok(Verb::Deduct))
     }

@@ -13,7 +13,7 @@ const RSLOCK: Column = column(Kind::Rslock);
 const COLUMNS: &[Column] = &[REDLOCK, column(Kind::Release), RSLOCK, column(Kind::Bare)];
 
 #[rustfmt::skip]
-const TABLES: [(&str, &[Row]); 9] = [
+const TABLES: [(&str, &[Row]); 11] = [
     ("locks per second, with 64 tasks", &[
         Row::new("one node", "throughput: 1 node", RATE),
         Row::new("three nodes", "throughput: 3 nodes", RATE),
@@ -47,6 +47,20 @@ const TABLES: [(&str, &[Row]); 9] = [
         Row::new("the same, without any work", "contended-tasks: no work", WAIT_P99),
         Row::new("16 tasks in four processes, p99", "contended-processes: 1 ms of work", WAIT_P99),
         Row::new("four single-task processes, longest wait", "handover: 1 ms away", WAIT_MAX),
+    ]),
+    ("locks per second on 12 names", &[
+        Row::new("three nodes, one dead", "sick-nodes: 3 nodes, dead", RATE),
+        Row::new("three nodes, one distant", "sick-nodes: 3 nodes, distant", RATE),
+        Row::new("three nodes, one hung", "sick-nodes: 3 nodes, frozen", RATE),
+        Row::new("three nodes, one stuttering", "sick-nodes: 3 nodes, stuttering", RATE),
+        Row::new("five nodes, two dead", "sick-nodes: 5 nodes, dead", RATE),
+        Row::new("five nodes, two distant", "sick-nodes: 5 nodes, distant", RATE),
+        Row::new("five nodes, one hung and one distant", "sick-nodes: 5 nodes, frozen", RATE),
+        Row::new("five nodes, one stuttering and one distant", "sick-nodes: 5 nodes, stuttering", RATE),
+    ]),
+    ("wait for those locks, p99", &[
+        Row::new("three nodes, one dead", "sick-nodes: 3 nodes, dead", WAIT_P99),
+        Row::new("three nodes, one hung", "sick-nodes: 3 nodes, frozen", WAIT_P99),
     ]),
     ("round trips until a rival wins", &[
         Row::new("three rivals, median", "rivals: three rivals", FIRST_GRANT_P50),

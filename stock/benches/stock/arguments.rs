@@ -50,8 +50,8 @@ pub(crate) struct Arguments {
     /// The SKUs for import, and the log entries for copy and check.
     #[arg(long, default_value_t = 100_000, value_parser = value_parser!(u32).range(100..))]
     pub(crate) rows: u32,
-    /// Also draws shop-hot, shop-web and shop-cold into this file, as SVG. A relative path begins
-    /// in the folder `stock`.
+    /// Also draws shop-hot, shop-web, shop-cold and, if it is measured, shop-history into this
+    /// file, as SVG. A relative path begins in the folder `stock`.
     #[arg(long, value_name = "FILE")]
     pub(crate) chart: Option<PathBuf>,
     /// Passed by `cargo bench`.

@@ -19,21 +19,21 @@ const COLUMNS: &[Column] = &[
 #[rustfmt::skip]
 const TABLES: [(&str, &[Row]); 4] = [
     ("paid orders per second", &[
-        Row::new("flash sale of one item", "shop-hot", RATE),
         Row::new("a gift shop's real orders", "shop-history", RATE),
+        Row::new("flash sale of one item", "shop-hot", RATE),
+        Row::new("the same, with one instance", "shop-hot-1", RATE),
+        Row::new("the same, with eight instances", "shop-hot-8", RATE),
         Row::new("ordinary day", "shop-web", RATE),
         Row::new("no popular item", "shop-cold", RATE),
     ]),
     ("time to order and pay, p99", &[
-        Row::new("flash sale of one item", "shop-hot", P99),
         Row::new("a gift shop's real orders", "shop-history", P99),
+        Row::new("flash sale of one item", "shop-hot", P99),
         Row::new("ordinary day", "shop-web", P99),
         Row::new("ordinary day at 200 orders per second", "shop-steady", P99),
         Row::new("no popular item", "shop-cold", P99),
     ]),
     ("measurement", &[
-        Row::new("paid orders per second in the flash sale, one instance", "shop-hot-1", RATE),
-        Row::new("the same, eight instances", "shop-hot-8", RATE),
         Row::new("round trips for an order in an idle shop", "shop-alone", ORDER_TRIPS),
         Row::new("round trips for its payment", "shop-alone", PAYMENT_TRIPS),
         Row::new("memory of an instance with 256 buyers", "shop-hot-1", MEMORY),
@@ -55,14 +55,13 @@ const COMMANDS: &[Row] = &[
     Row::new("memory of the check", "check", MEMORY),
 ];
 
-const PANEL: Panel = Panel {
-    heading: "Paid orders per second, with four instances",
-    rows: &[
-        Row::new("flash sale of one item", "shop-hot", RATE),
-        Row::new("ordinary day: mixed baskets", "shop-web", RATE),
-        Row::new("no popular item", "shop-cold", RATE),
-    ],
-};
+/// The first row is measured only with `--orders`.
+const CHART_ROWS: &[Row] = &[
+    Row::new("a gift shop's real orders", "shop-history", RATE),
+    Row::new("flash sale of one item", "shop-hot", RATE),
+    Row::new("ordinary day: mixed carts", "shop-web", RATE),
+    Row::new("no popular item", "shop-cold", RATE),
+];
 
 /// Writes the tables that have figures, as Markdown. The commands had so many `rows`.
 pub(crate) fn tables(sheet: &Sheet, rows: u32) -> String {
@@ -89,7 +88,12 @@ pub(crate) fn chart(sheet: &Sheet) -> std::io::Result<String> {
         (WITH_LOCK, "#0550ae"),
     ];
     let bars = bars.map(|(column, colour)| Bar { column, colour });
-    measure::chart(sheet, &bars, &[PANEL])
+    let rows = match sheet.median("shop-history", RATE, WITH_LOCK.contender) {
+        Some(_) => CHART_ROWS,
+        None => &CHART_ROWS[1..],
+    };
+    let heading = "Paid orders per second, with four instances";
+    measure::chart(sheet, &bars, &[Panel { heading, rows }])
 }
 
 const fn column(contender: Contender, heading: &'static str) -> Column {

@@ -80,8 +80,10 @@ const HTTP: Scene = Scene {
 pub(crate) const ALL: &[Scene] = &[
     HOT,
     Scene {
+        name: "shop-hot-1",
+        contenders: &[Redlock, WithoutLockNodes],
         instances: 1,
-        ..HOT.variant("shop-hot-1")
+        ..HOT
     },
     Scene {
         instances: 8,

@@ -88,11 +88,11 @@ fn every_row_of_the_page_is_measured_and_counted() {
         steady.len() == 3 && steady.iter().all(|it| (190.0..=210.0).contains(it)),
         "{printed}"
     );
-    assert!(
-        std::fs::read_to_string(chart)
-            .unwrap()
-            .contains("row locks")
-    );
+    let alone = medians(&printed, "| shop-hot-1 | a second | without-lock-nodes |");
+    assert_eq!(alone.len(), 1, "{printed}");
+    let chart = std::fs::read_to_string(chart).unwrap();
+    assert!(chart.contains("row locks"), "{chart}");
+    assert!(chart.contains("gift shop"), "{chart}");
 }
 
 fn row_locks_get_the_pool_that_sells_most() {

@@ -25,12 +25,13 @@ pub(crate) mod topologies;
 pub(crate) mod users;
 
 pub(crate) use self::managers::{
-    LONG_TTL, NODE_TIMEOUT, assert_quarantined_after_restart, connected, count_lost, extended_on,
-    failures, impatient, long_lived, over, renewed, status, take_many, unguarded, warm_up,
+    LONG_TTL, NODE_TIMEOUT, assert_quarantined_after_restart, builder_for, connected, count_lost,
+    extended_on, failures, long_lived, renewed, status, take_many, unguarded, warm_up,
+    with_default_timeout,
 };
 pub(crate) use self::process::own_process;
 pub(crate) use self::redis::{
-    command, commands_run, in_container, is_redis_6, keeps_the_rules, lock_keys, scripts_run,
+    assert_works_as_node, command, commands_run, in_container, is_redis_6, lock_keys, scripts_run,
     with_clock,
 };
 pub(crate) use self::time::{SECOND, median, millis};

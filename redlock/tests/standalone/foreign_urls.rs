@@ -2,7 +2,7 @@
 
 use redlock::RedisNode;
 
-use crate::support::secrets::{ENDS, printed};
+use crate::support::secrets::{ENDS, output_without_passwords};
 use crate::support::{logs, unguarded};
 
 fn rejection(url: &str) -> String {
@@ -147,7 +147,7 @@ fn messages_about_urls_of_other_clients_never_show_the_password() {
 async fn redlock_run_rejects_a_db_or_ssl_url_parameter_as_a_usage_error() {
     for (parameter, words) in [("db=5", "`/5`"), ("ssl=true", "rediss://127.0.0.1:1")] {
         let url = format!("redis://:{}@127.0.0.1:1?{parameter}", ENDS.concat());
-        let said = printed(&["run", "job", "--", "true"], Some(&url), &[64]).await;
+        let said = output_without_passwords(&["run", "job", "--", "true"], Some(&url), &[64]).await;
         assert!(said.contains(words), "{said}");
     }
 }

@@ -269,7 +269,7 @@ impl<'a> Nodes<'a> {
     }
 
     /// Sends the same operations to all nodes, with new keys. Returns the first difference.
-    pub(crate) async fn carry_out(
+    pub(crate) async fn compare_answers(
         &self,
         operations: &[Operation],
         case: u64,
@@ -331,7 +331,7 @@ pub(crate) async fn compare(server: RedisServer) {
             // Each case has its own keys, because cases share a server.
             let case = fresh.fetch_add(2, Ordering::Relaxed);
             let both = async {
-                nodes.carry_out(&operations, case).await?;
+                nodes.compare_answers(&operations, case).await?;
                 nodes.carry_out_together(&operations, case + 1).await
             };
             runtime.block_on(both).map_err(TestCaseError::fail)

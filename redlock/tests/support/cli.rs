@@ -32,15 +32,15 @@ pub(crate) fn redlock(servers: &[RedisServer], args: &[&str]) -> Command {
 /// The command with [`NODE_TIMEOUT`], unless `args` set a node timeout.
 pub(crate) fn with_node_timeout(args: &[&str]) -> Command {
     if args.contains(&"--node-timeout") {
-        return bare(args);
+        return unconfigured_command(args);
     }
     let (verb, rest) = args.split_at(1);
     let timeout = format!("{}s", NODE_TIMEOUT.as_secs());
-    bare(&[verb, &["--node-timeout", timeout.as_str()], rest].concat())
+    unconfigured_command(&[verb, &["--node-timeout", timeout.as_str()], rest].concat())
 }
 
 /// The command without any settings.
-pub(crate) fn bare(args: &[&str]) -> Command {
+pub(crate) fn unconfigured_command(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_redlock"));
     command
         .args(args)

@@ -57,14 +57,14 @@ pub(crate) async fn counter_life(server: &RedisServer, key: &str) -> Duration {
 }
 
 /// Checks that the counter of `key` has just got the life of a lock with `ttl`, and a minute.
-pub(crate) async fn assert_short(server: &RedisServer, key: &str, ttl: Duration) {
+pub(crate) async fn assert_short_counter_ttl(server: &RedisServer, key: &str, ttl: Duration) {
     let life = counter_life(server, key).await;
     let expected = ttl + 20 * SECOND..=ttl + MINUTE;
     assert!(expected.contains(&life), "{key}: {life:?}");
 }
 
 /// Checks that the counter of `key` has just got a life of 24 hours.
-pub(crate) async fn assert_long(server: &RedisServer, key: &str) {
+pub(crate) async fn assert_long_counter_ttl(server: &RedisServer, key: &str) {
     let life = counter_life(server, key).await;
     let expected = 23 * HOUR..=24 * HOUR;
     assert!(expected.contains(&life), "{key}: {life:?}");

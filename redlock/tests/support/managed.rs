@@ -6,13 +6,13 @@ use testkit::{Delivery, Direction, Proxy, RedisCluster, RedisServer};
 /// keys of several slots, but does not say that it is a cluster.
 pub(crate) async fn sharded_database() -> (RedisServer, Proxy) {
     let server = RedisCluster::single_shard().await.unwrap();
-    let proxy = rewriting(&server, &[("cluster_enabled:1", "cluster_enabled:0")]).await;
+    let proxy = rewriting_proxy(&server, &[("cluster_enabled:1", "cluster_enabled:0")]).await;
     (server, proxy)
 }
 
 /// Starts a proxy to `server`. In responses, it replaces the first text of each of `changes` by the
 /// second, which must be equally long.
-pub(crate) async fn rewriting(
+pub(crate) async fn rewriting_proxy(
     server: &RedisServer,
     changes: &'static [(&'static str, &'static str)],
 ) -> Proxy {

@@ -72,7 +72,7 @@ pub(crate) fn count_lost(guards: &[Guard]) -> usize {
 
 /// A builder with `servers`. They have just started, so the restart guard is off. The node timeout
 /// is long, because tests share the processor. Tests that measure time use the default.
-pub(crate) fn over(servers: &[RedisServer]) -> Builder {
+pub(crate) fn builder_for(servers: &[RedisServer]) -> Builder {
     Redlock::builder()
         .nodes(servers.iter().map(RedisServer::url))
         .node_timeout(NODE_TIMEOUT)
@@ -81,17 +81,17 @@ pub(crate) fn over(servers: &[RedisServer]) -> Builder {
 
 /// A manager whose connections are open.
 pub(crate) async fn connected(servers: &[RedisServer]) -> Redlock {
-    warmed_up(over(servers)).await
+    warmed_up(builder_for(servers)).await
 }
 
 /// The same with leases of [`LONG_TTL`], which neither expire nor get a renewal during a test.
 pub(crate) async fn long_lived(servers: &[RedisServer]) -> Redlock {
-    warmed_up(over(servers).ttl(LONG_TTL).max_ttl(LONG_TTL)).await
+    warmed_up(builder_for(servers).ttl(LONG_TTL).max_ttl(LONG_TTL)).await
 }
 
 /// A connected manager with the default node timeout, for tests that need the timeout.
-pub(crate) async fn impatient(servers: &[RedisServer]) -> Redlock {
-    warmed_up(over(servers).node_timeout(millis(50))).await
+pub(crate) async fn with_default_timeout(servers: &[RedisServer]) -> Redlock {
+    warmed_up(builder_for(servers).node_timeout(millis(50))).await
 }
 
 async fn warmed_up(builder: Builder) -> Redlock {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use metrics_util::debugging::{DebugValue, Snapshotter};
 
 /// Metrics with their labels and values. For a histogram, the number of its values.
-pub(crate) fn seen(snapshotter: &Snapshotter) -> BTreeMap<String, u64> {
+pub(crate) fn metric_counts(snapshotter: &Snapshotter) -> BTreeMap<String, u64> {
     let all = snapshotter.snapshot().into_vec();
     let line = |(key, _, _, value): (metrics_util::CompositeKey, _, _, _)| {
         let labels: Vec<_> = key

@@ -4,12 +4,12 @@ use redlock::RedisNode;
 use redlock::node::suite::conformance;
 use testkit::{RedisBuilder, RedisServer, Reply};
 
-use crate::support::over;
+use crate::support::builder_for;
 
 /// Runs the tests of a node, takes a lock twice, and checks that `preflight` passes.
-pub(crate) async fn keeps_the_rules(server: &RedisServer) {
+pub(crate) async fn assert_works_as_node(server: &RedisServer) {
     conformance(RedisNode::open(&server.url()).unwrap()).await;
-    let redlock = over(std::slice::from_ref(server)).build().unwrap();
+    let redlock = builder_for(std::slice::from_ref(server)).build().unwrap();
     let guard = redlock.lock("order:42").await.unwrap();
     let token = guard.fence();
     guard.release().await.unwrap();

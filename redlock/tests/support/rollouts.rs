@@ -31,7 +31,7 @@ impl Node for Unreachable {
 }
 
 /// Returns a builder whose list has the `reached` URLs, and `others` nodes that it does not reach.
-pub(crate) fn reaching(reached: &[String], others: usize) -> Builder {
+pub(crate) fn builder_with_unreachable(reached: &[String], others: usize) -> Builder {
     let others = (0..others).map(|number| Unreachable(format!("unreachable-{number}")));
     others.fold(unguarded().nodes(reached), Builder::node)
 }
@@ -46,7 +46,11 @@ pub(crate) fn clients_of(list: &[&RedisServer]) -> Vec<Redlock> {
     let quorums = (0..1 << list.len())
         .map(subset)
         .filter(|urls| urls.len() == quorum);
-    let client = |urls: Vec<_>| reaching(&urls, list.len() - quorum).build().unwrap();
+    let client = |urls: Vec<_>| {
+        builder_with_unreachable(&urls, list.len() - quorum)
+            .build()
+            .unwrap()
+    };
     quorums.map(client).collect()
 }
 

@@ -1,6 +1,6 @@
 //! Checks that the output of the command shows no password.
 
-use crate::support::cli::{bare, output, stderr, stdout};
+use crate::support::cli::{output, stderr, stdout, unconfigured_command};
 
 /// The beginning and the end of every password here. The test looks for both.
 pub(crate) const ENDS: [&str; 2] = ["QXVZ", "ZJQX"];
@@ -12,8 +12,12 @@ pub(crate) fn encoded(text: &str) -> String {
 
 /// Returns the output, after checking that it has no part of a password. `nodes` is `None` if an
 /// argument has the URLs.
-pub(crate) async fn printed(args: &[&str], nodes: Option<&str>, status: &[i32]) -> String {
-    let mut command = bare(args);
+pub(crate) async fn output_without_passwords(
+    args: &[&str],
+    nodes: Option<&str>,
+    status: &[i32],
+) -> String {
+    let mut command = unconfigured_command(args);
     command
         .env("RUST_LOG", "trace")
         .env("RUST_BACKTRACE", "1")

@@ -40,7 +40,7 @@ pub(crate) async fn user(server: &RedisServer, rules: &[impl AsRef<str>]) -> Str
 }
 
 /// Runs the command against `url`, and returns when it has ended.
-pub(crate) async fn against(url: &str, args: &[&str]) -> Output {
+pub(crate) async fn run_with_url(url: &str, args: &[&str]) -> Output {
     output(with_url(url, args)).await
 }
 
@@ -54,12 +54,17 @@ pub(crate) fn with_url(url: &str, args: &[&str]) -> Command {
 }
 
 /// Runs `preflight` and `run` with `options`. `run` would wait for ever, so a refusal must end it.
-pub(crate) async fn both_do(case: &str, url: &str, options: &[&str], expected: Expected<'_>) {
-    let preflight = against(url, &[&["preflight"], options].concat()).await;
+pub(crate) async fn assert_preflight_and_run(
+    case: &str,
+    url: &str,
+    options: &[&str],
+    expected: Expected<'_>,
+) {
+    let preflight = run_with_url(url, &[&["preflight"], options].concat()).await;
     let mut outputs = vec![preflight];
     for if_held in ["wait", "skip"] {
         let run = ["run", "job", "--wait", "forever", "--if-held", if_held];
-        outputs.push(against(url, &[&run, options, &["--", "echo", "ran"]].concat()).await);
+        outputs.push(run_with_url(url, &[&run, options, &["--", "echo", "ran"]].concat()).await);
     }
     for (number, output) in outputs.iter().enumerate() {
         let said = stdout(output) + &stderr(output);
@@ -78,11 +83,11 @@ pub(crate) async fn both_do(case: &str, url: &str, options: &[&str], expected: E
 }
 
 /// Tries the guide's line on `server`, and the same line without each of its rules.
-pub(crate) async fn each_rule_of_the_guide(server: &RedisServer) {
+pub(crate) async fn check_documented_acl_rules(server: &RedisServer) {
     let rules = rules_of_the_guide();
     let url = user(server, &rules).await;
-    both_do("all rules", &url, &[], Expected::Works).await;
-    both_do("database 3", &format!("{url}/3"), &[], Expected::Works).await;
+    assert_preflight_and_run("all rules", &url, &[], Expected::Works).await;
+    assert_preflight_and_run("database 3", &format!("{url}/3"), &[], Expected::Works).await;
     for missing in &rules {
         let expected = match missing.as_str() {
             // It grants nothing.
@@ -99,12 +104,12 @@ pub(crate) async fn each_rule_of_the_guide(server: &RedisServer) {
         command(server, &["SCRIPT", "FLUSH"]).await;
         let others: Vec<_> = rules.iter().filter(|rule| *rule != missing).collect();
         let url = user(server, &others).await + "/3";
-        both_do(&format!("without {missing}"), &url, &[], expected).await;
+        assert_preflight_and_run(&format!("without {missing}"), &url, &[], expected).await;
     }
 }
 
 /// Tries users who may only read, or may only use some keys.
-pub(crate) async fn restricted_users(server: &RedisServer) {
+pub(crate) async fn check_restricted_users(server: &RedisServer) {
     let prefix: &[&str] = &["--key-prefix", "app:"];
     for (rules, options, expected) in [
         (
@@ -131,6 +136,6 @@ pub(crate) async fn restricted_users(server: &RedisServer) {
         ("~app:* ~redlock:* +@all", prefix, Expected::Works),
     ] {
         let all: Vec<_> = rules.split(' ').chain(["allchannels"]).collect();
-        both_do(rules, &user(server, &all).await, options, expected).await;
+        assert_preflight_and_run(rules, &user(server, &all).await, options, expected).await;
     }
 }

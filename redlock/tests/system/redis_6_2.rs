@@ -4,8 +4,8 @@ use testkit::RedisServer;
 
 use crate::support::agreement::compare;
 use crate::support::full_node::serves_held_leases_when_full;
-use crate::support::users::{each_rule_of_the_guide, restricted_users};
-use crate::support::{command, keeps_the_rules};
+use crate::support::users::{check_documented_acl_rules, check_restricted_users};
+use crate::support::{assert_works_as_node, command};
 
 async fn start() -> RedisServer {
     let builder = RedisServer::builder().image("redis:6.2", "redis-server");
@@ -21,7 +21,7 @@ async fn start() -> RedisServer {
 
 #[tokio::test]
 async fn redis_6_2_passes_the_node_conformance_suite() {
-    keeps_the_rules(&start().await).await;
+    assert_works_as_node(&start().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -31,12 +31,12 @@ async fn redis_6_2_responds_like_a_simulated_node() {
 
 #[tokio::test]
 async fn on_redis_6_2_each_missing_acl_permission_has_the_expected_effect() {
-    each_rule_of_the_guide(&start().await).await;
+    check_documented_acl_rules(&start().await).await;
 }
 
 #[tokio::test]
 async fn on_redis_6_2_restricted_acl_users_can_lock_or_get_a_permission_error() {
-    restricted_users(&start().await).await;
+    check_restricted_users(&start().await).await;
 }
 
 #[tokio::test]

@@ -5,7 +5,9 @@ use std::time::Duration;
 use testkit::documents::Document;
 use testkit::{Mode, Proxy, RedisServer, eventually};
 
-use crate::support::cli::{Notes, assert_status, bare, ended, output, script, stderr, stdout};
+use crate::support::cli::{
+    Notes, assert_status, ended, output, script, stderr, stdout, unconfigured_command,
+};
 use crate::support::crontab::{host, host_with, retrying_host};
 use crate::support::lock_keys;
 
@@ -147,6 +149,6 @@ async fn the_systemd_example_and_the_help_match_the_documented_crontab_line() {
     let crontab = &page.in_language("crontab").next().unwrap().text;
     let (_, line) = crontab.split_once("/usr/local/bin/").unwrap();
     assert!(page.in_language("ini").any(|unit| unit.text.contains(line)));
-    let help = stdout(&output(bare(&["run", "--help"])).await);
+    let help = stdout(&output(unconfigured_command(&["run", "--help"])).await);
     assert!(help.contains(line), "{help}");
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use testkit::documents::{Document, all};
 use testkit::{RedisServer, Reply};
 
-use crate::support::cli::{Notes, assert_status, bare, output};
+use crate::support::cli::{Notes, assert_status, output, unconfigured_command};
 
 /// Starts three nodes. Returns them, and their URLs as `REDLOCK_NODES` takes them.
 async fn nodes() -> (Vec<RedisServer>, String) {
@@ -49,7 +49,7 @@ async fn run_works_with_the_documented_redis_config_and_acl_user() {
     let server = server.start().await.unwrap();
     let words: Vec<_> = user.split_whitespace().collect();
     assert_eq!(server.command(&words).await.unwrap(), Reply::from("OK"));
-    let mut command = bare(&[
+    let mut command = unconfigured_command(&[
         "run",
         "job",
         "--restart-guard",
@@ -77,7 +77,7 @@ async fn commands_that_documents_name_exist() {
                 .collect();
             args.push("--help");
             println!("{path}: {command}");
-            assert_status(&output(bare(&args)).await, 0);
+            assert_status(&output(unconfigured_command(&args)).await, 0);
         }
     }
 }

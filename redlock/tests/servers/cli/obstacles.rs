@@ -5,7 +5,7 @@ use testkit::{RedisCluster, RedisServer, Sentinel};
 
 use crate::support::cli::{assert_status, manager, output, redlock, script, stderr, stdout};
 use crate::support::secrets::ENDS;
-use crate::support::users::{against, user};
+use crate::support::users::{run_with_url, user};
 use crate::support::{command, lock_keys};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_redlock");
@@ -113,10 +113,10 @@ async fn the_error_for_a_freshly_started_node_suggests_restart_guard_off() {
 async fn run_and_preflight_warn_of_an_ignored_url_parameter() {
     let server = RedisServer::start().await.unwrap();
     let url = server.url() + "?socket_timeout=5";
-    let run = against(&url, &["run", "job", "--", "true"]).await;
+    let run = run_with_url(&url, &["run", "job", "--", "true"]).await;
     assert_status(&run, 0);
     assert!(stderr(&run).contains("`socket_timeout`"), "{run:?}");
-    let preflight = against(&url, &["preflight", "--strict"]).await;
+    let preflight = run_with_url(&url, &["preflight", "--strict"]).await;
     assert_status(&preflight, 69);
     assert!(
         stdout(&preflight).contains("`socket_timeout`"),
@@ -137,7 +137,7 @@ async fn a_plain_url_to_a_sentinel_suggests_the_sentinel_scheme_even_if_login_fa
         (&format!(":{password}@"), &guarded, "/2"),
     ] {
         let url = format!("redis://{login}{}{rest}", sentinel.addr());
-        let run = against(&url, &["run", "job", "--", "true"]).await;
+        let run = run_with_url(&url, &["run", "job", "--", "true"]).await;
         assert_status(&run, 69);
         let said = stderr(&run);
         let ours = format!("write redis+sentinel://{}/SERVICE", sentinel.addr());
@@ -154,7 +154,7 @@ async fn preflight_notices_one_cluster_that_is_listed_three_times() {
     let cluster = RedisCluster::start().await.unwrap();
     let url = |shard: &RedisServer| format!("redis+cluster://{}", shard.addr());
     let urls: Vec<_> = cluster.shards().iter().map(url).collect();
-    let preflight = against(&urls.join(","), &["preflight"]).await;
+    let preflight = run_with_url(&urls.join(","), &["preflight"]).await;
     assert_status(&preflight, 69);
     let said = stdout(&preflight);
     assert_eq!(said.matches("the same server as").count(), 2, "{said}");
@@ -168,12 +168,12 @@ async fn preflight_detects_duplicate_servers_even_without_the_info_permission() 
     for server in &servers {
         urls.push(user(server, &["~*", "&*", "+@all", "-info"]).await);
     }
-    let distinct = stdout(&against(&urls.join(","), &["preflight"]).await);
+    let distinct = stdout(&run_with_url(&urls.join(","), &["preflight"]).await);
     assert!(distinct.starts_with("all 3 nodes vote"), "{distinct}");
     urls[2] = urls[0].replace("127.0.0.1", "localhost");
     for first in [urls[0].clone(), servers[0].url()] {
         urls[0] = first;
-        let twice = stdout(&against(&urls.join(","), &["preflight"]).await);
+        let twice = stdout(&run_with_url(&urls.join(","), &["preflight"]).await);
         assert!(twice.contains("the same server as"), "{twice}");
     }
 }

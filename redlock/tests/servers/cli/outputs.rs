@@ -12,7 +12,9 @@ use testkit::{RedisServer, Reply, eventually};
 use tokio::io::AsyncReadExt as _;
 use tokio::process::{Child, Command};
 
-use crate::support::cli::{Notes, assert_status, bare, ended, manager, redlock, send, state};
+use crate::support::cli::{
+    Notes, assert_status, ended, manager, redlock, send, state, unconfigured_command,
+};
 use crate::support::{SECOND, command};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -202,9 +204,9 @@ async fn commands_exit_71_on_a_full_disk_0_on_a_closed_pipe_and_obey_sigterm_if_
             redlock(&servers, &["watch", "job"]),
             redlock(&servers, &["release", "--force", "job"]),
             redlock(&servers, &["preflight"]),
-            bare(&["completions", "bash"]),
-            bare(&["--help"]),
-            bare(&["--version"]),
+            unconfigured_command(&["completions", "bash"]),
+            unconfigured_command(&["--help"]),
+            unconfigured_command(&["--version"]),
         ]
     };
     for fault in FAULTS {

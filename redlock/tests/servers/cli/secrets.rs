@@ -2,8 +2,8 @@
 
 use testkit::RedisServer;
 
-use crate::support::cli::{assert_status, bare, output};
-use crate::support::secrets::{ENDS, printed};
+use crate::support::cli::{assert_status, output, unconfigured_command};
+use crate::support::secrets::{ENDS, output_without_passwords};
 
 const PREFLIGHT: [&str; 5] = [
     "preflight",
@@ -32,10 +32,10 @@ async fn a_password_that_the_server_echoes_in_an_error_is_not_printed() {
         ENDS.join(&"long".repeat(50)),
         server.addr()
     );
-    let text = printed(&PREFLIGHT, Some(&url), &[69]).await;
+    let text = output_without_passwords(&PREFLIGHT, Some(&url), &[69]).await;
     assert!(text.contains("not authorized"), "{text}");
     let right = output({
-        let mut command = bare(&PREFLIGHT);
+        let mut command = unconfigured_command(&PREFLIGHT);
         command.env("REDLOCK_NODES", format!("redis://:right@{}", server.addr()));
         command
     });
@@ -55,7 +55,7 @@ async fn no_url_scheme_leaks_the_password_when_the_server_lacks_the_auth_command
         format!("redis+cluster://:{password}@{address}"),
         format!("redis+sentinel://{address}/locks?sentinel_password={password}"),
     ] {
-        let text = printed(&PREFLIGHT, Some(&url), &[69]).await;
+        let text = output_without_passwords(&PREFLIGHT, Some(&url), &[69]).await;
         assert!(text.contains("not authorized"), "{text}");
     }
 }

@@ -9,7 +9,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::{Child, Command};
 
 use crate::support::cli::{
-    Notes, assert_status, bare, ended, manager, output, script, send, state,
+    Notes, assert_status, ended, manager, output, script, send, state, unconfigured_command,
 };
 use crate::support::lock_keys;
 
@@ -170,7 +170,8 @@ async fn a_job_in_a_terminal_reads_keyboard_input_and_gets_ctrl_c_once() {
 
 #[tokio::test]
 async fn sigint_ends_a_run_that_waits_for_unreachable_nodes() {
-    let mut command = bare(&["run", "-r", "job", "--wait", "forever", "--", "true"]);
+    let mut command =
+        unconfigured_command(&["run", "-r", "job", "--wait", "forever", "--", "true"]);
     let child = command
         .env("REDLOCK_NODES", "redis://127.0.0.1:1")
         .spawn()

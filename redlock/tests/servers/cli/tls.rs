@@ -4,31 +4,31 @@ use rcgen::{BasicConstraints, IsCa};
 use testkit::{Child, RedisServer, Restart};
 
 use crate::support::SECOND;
-use crate::support::cli::{assert_status, bare, manager, stderr, stdout};
+use crate::support::cli::{assert_status, manager, stderr, stdout, unconfigured_command};
 use crate::support::tls::TlsServer;
-use crate::support::users::{Expected, against, both_do};
+use crate::support::users::{Expected, assert_preflight_and_run, run_with_url};
 
 #[tokio::test]
 async fn a_ca_certificate_as_the_server_certificate_is_rejected_with_a_fix() {
     let tls = TlsServer::with(IsCa::Ca(BasicConstraints::Unconstrained), "no").await;
     let advice = Expected::Refused("-addext basicConstraints=CA:FALSE");
-    both_do("an authority", &tls.url, &["--cacert", &tls.cert], advice).await;
+    assert_preflight_and_run("an authority", &tls.url, &["--cacert", &tls.cert], advice).await;
 }
 
 #[tokio::test]
 async fn insecure_accepts_any_certificate_with_a_warning() {
     let tls = TlsServer::with(IsCa::Ca(BasicConstraints::Unconstrained), "no").await;
     let url = format!("{}#insecure", tls.url);
-    both_do("insecure", &url, &[], Expected::Warns("not checked")).await;
-    let run = against(&url, &["run", "job", "--", "true"]).await;
+    assert_preflight_and_run("insecure", &url, &[], Expected::Warns("not checked")).await;
+    let run = run_with_url(&url, &["run", "job", "--", "true"]).await;
     assert!(stderr(&run).contains("not checked"), "{}", stderr(&run));
 }
 
 #[tokio::test]
 async fn a_certificate_of_an_unknown_ca_is_rejected_unless_cacert_is_given() {
     let tls = TlsServer::start().await;
-    both_do("unknown", &tls.url, &[], Expected::Refused("--cacert")).await;
-    both_do("known", &tls.url, &["--cacert", &tls.cert], Expected::Works).await;
+    assert_preflight_and_run("unknown", &tls.url, &[], Expected::Refused("--cacert")).await;
+    assert_preflight_and_run("known", &tls.url, &["--cacert", &tls.cert], Expected::Works).await;
 }
 
 #[tokio::test]
@@ -37,16 +37,16 @@ async fn run_preflight_and_release_can_present_a_tls_client_certificate() {
     let files = [
         "--cacert", &tls.cert, "--cert", &tls.cert, "--key", &tls.key,
     ];
-    let anonymous = against(&tls.url, &[&["preflight"], &files[..2]].concat()).await;
+    let anonymous = run_with_url(&tls.url, &[&["preflight"], &files[..2]].concat()).await;
     assert_status(&anonymous, 69);
     let said = stdout(&anonymous);
     assert!(said.contains("client certificate"), "{said}");
 
-    both_do("identified", &tls.url, &files, Expected::Works).await;
+    assert_preflight_and_run("identified", &tls.url, &files, Expected::Works).await;
     let holder = manager(std::slice::from_ref(&tls.server));
     let _held = holder.lock("job").await.unwrap();
     let release = [&["release", "--force", "job"], &files[..]].concat();
-    assert_status(&against(&tls.url, &release).await, 0);
+    assert_status(&run_with_url(&tls.url, &release).await, 0);
     assert_eq!(tls.server.keys("job").await, [""; 0]);
 }
 
@@ -83,7 +83,7 @@ async fn an_unusable_tls_file_or_option_is_rejected_as_a_usage_error() {
             "no URL starts with rediss://",
         ),
     ] {
-        let refused = against(url, &[&["preflight"], options].concat()).await;
+        let refused = run_with_url(url, &[&["preflight"], options].concat()).await;
         assert_status(&refused, 64);
         assert!(stderr(&refused).contains(words), "{}", stderr(&refused));
     }
@@ -109,7 +109,7 @@ async fn a_tls_mismatch_between_url_and_server_fails_and_suggests_the_right_sche
             "--",
             "true",
         ];
-        let refused = against(&url, &run).await;
+        let refused = run_with_url(&url, &run).await;
         assert_status(&refused, 69);
         assert!(stderr(&refused).contains(advice), "{}", stderr(&refused));
     }
@@ -122,7 +122,7 @@ async fn the_certificates_of_the_system_are_read_once_however_long_a_node_is_dea
     let copy = format!("{}.copy", tls.cert);
     std::fs::copy(&tls.cert, &copy).unwrap();
     tls.server.kill().await.unwrap();
-    let mut run = bare(&["run", "job", "--wait", "30s", "--", "true"]);
+    let mut run = unconfigured_command(&["run", "job", "--wait", "30s", "--", "true"]);
     run.env("REDLOCK_NODES", &tls.url)
         .env("REDLOCK_RESTART_GUARD", "off")
         .env("SSL_CERT_FILE", &copy)
@@ -146,7 +146,8 @@ async fn standby_takes_over_after(change: impl FnOnce(&TlsServer, [&str; 2])) {
     });
     let held = ["SET", "job", "leader", "PX", "600000"];
     tls.server.command(&held).await.unwrap();
-    let mut run = bare(&["run", "job", "--wait", "forever", "--node-timeout", "5s"]);
+    let mut run =
+        unconfigured_command(&["run", "job", "--wait", "forever", "--node-timeout", "5s"]);
     run.args([
         "--cacert", &cert, "--cert", &cert, "--key", &key, "--", "true",
     ])

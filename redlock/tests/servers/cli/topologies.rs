@@ -4,16 +4,16 @@ use testkit::{Child, PATIENCE, RedisServer};
 use tokio::time::timeout;
 
 use crate::support::cli::{assert_status, stderr, stdout};
-use crate::support::secrets::{ENDS, printed};
+use crate::support::secrets::{ENDS, output_without_passwords};
 use crate::support::topologies::{SecureCluster, SecureSentinel};
-use crate::support::users::{against, with_url};
+use crate::support::users::{run_with_url, with_url};
 
 /// Uses each subcommand but `list`, with the authority in the file `cacert`.
 async fn subcommands_work(url: &str, cacert: &str) {
     let said = async |line: &str| {
         let mut args: Vec<_> = line.split(' ').collect();
         args.splice(1..1, ["--cacert", cacert]);
-        let output = against(url, &args).await;
+        let output = run_with_url(url, &args).await;
         assert_status(&output, 0);
         assert!(
             !(stdout(&output) + &stderr(&output)).contains("secret"),
@@ -38,7 +38,7 @@ async fn subcommands_work(url: &str, cacert: &str) {
     assert!(said("release --force job").await.contains("released ada"));
     until("job: free").await;
 
-    let unchecked = against(&format!("{url}#insecure"), &["run", "job", "--", "true"]).await;
+    let unchecked = run_with_url(&format!("{url}#insecure"), &["run", "job", "--", "true"]).await;
     assert_status(&unchecked, 0);
     assert!(stderr(&unchecked).contains("not checked"), "{unchecked:?}");
 }
@@ -47,7 +47,7 @@ async fn subcommands_work(url: &str, cacert: &str) {
 async fn is_rejected(url: &str, options: &[&str], words: &str) {
     let run = ["run", "job", "--wait", "forever", "--restart-guard", "off"];
     let args = [&run, options, &["--", "true"]].concat();
-    let said = printed(&args, Some(url), &[69]).await;
+    let said = output_without_passwords(&args, Some(url), &[69]).await;
     assert!(said.contains(words), "{url}: {said}");
 }
 
@@ -58,7 +58,7 @@ async fn subcommands_work_on_a_tls_cluster_and_report_wrong_credentials() {
     } = &SecureCluster::start().await;
     subcommands_work(url, &certificate.cert).await;
     let trust = ["--cacert", &certificate.cert];
-    let listed = against(url, &[&["list"], &trust[..]].concat()).await;
+    let listed = run_with_url(url, &[&["list"], &trust[..]].concat()).await;
     assert_status(&listed, 69);
     assert!(stderr(&listed).contains("cannot be scanned"), "{listed:?}");
 
@@ -68,7 +68,7 @@ async fn subcommands_work_on_a_tls_cluster_and_report_wrong_credentials() {
     is_rejected(url, &[], "--cacert").await;
 
     let plain = url.replace("rediss", "redis");
-    let plain = against(&plain, &["run", "job", "--wait", "0", "--", "true"]).await;
+    let plain = run_with_url(&plain, &["run", "job", "--wait", "0", "--", "true"]).await;
     assert!(
         stderr(&plain).contains("write rediss+cluster://"),
         "{plain:?}"
@@ -82,7 +82,10 @@ async fn subcommands_work_through_tls_sentinels_and_report_wrong_credentials() {
     let trust = ["--cacert", &primary.cert];
     let admin = ["ACL", "SETUSER", "locks", "+scan"];
     primary.server.command(&admin).await.unwrap();
-    assert_status(&against(url, &[&["list"], &trust[..]].concat()).await, 0);
+    assert_status(
+        &run_with_url(url, &[&["list"], &trust[..]].concat()).await,
+        0,
+    );
 
     let wrong = ENDS.concat();
     let (without_login, _) = url.split_once('?').unwrap();

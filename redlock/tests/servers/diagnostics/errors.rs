@@ -4,7 +4,7 @@
 use redlock::{LockError, RestartGuard};
 use testkit::RedisServer;
 
-use crate::support::{SECOND, command, connected, millis, over};
+use crate::support::{SECOND, builder_for, command, connected, millis};
 
 /// The holder in an error. If the waiting time was over, the last error counts.
 fn holder(error: &LockError) -> Option<&str> {
@@ -18,7 +18,10 @@ fn holder(error: &LockError) -> Option<&str> {
 #[tokio::test]
 async fn a_contention_error_names_the_holder_and_its_remaining_lease_time() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let one = over(&servers).owner("10.0.0.7:8080").build().unwrap();
+    let one = builder_for(&servers)
+        .owner("10.0.0.7:8080")
+        .build()
+        .unwrap();
     let other = connected(&servers).await;
     let guard = one.lock("leader").await.unwrap();
     testkit::eventually(|| async { other.inspect("leader").await.holder().is_some() }).await;
@@ -80,7 +83,7 @@ async fn the_holder_is_unknown_while_no_client_has_a_quorum() {
 #[tokio::test]
 async fn outages_are_not_contention_and_only_quarantined_nodes_give_a_retry_time() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let guarded = over(&servers)
+    let guarded = builder_for(&servers)
         .restart_guard(RestartGuard::MaxTtl)
         .build()
         .unwrap();

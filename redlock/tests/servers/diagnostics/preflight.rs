@@ -10,7 +10,7 @@ use redlock::Redlock;
 use testkit::{Delivery, PATIENCE, Proxy, RedisCluster, RedisServer, eventually};
 
 use crate::support::{
-    NODE_TIMEOUT, SECOND, command, connected, logs, millis, over, unguarded, warm_up,
+    NODE_TIMEOUT, SECOND, builder_for, command, connected, logs, millis, unguarded, warm_up,
 };
 
 #[tokio::test]
@@ -72,7 +72,7 @@ async fn preflight_warns_of_a_dead_node_and_still_finds_a_quorum() {
 #[tokio::test]
 async fn preflight_leaves_no_key_except_the_max_ttl_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = over(&servers).build().unwrap();
+    let redlock = builder_for(&servers).build().unwrap();
     assert!(redlock.preflight().await.has_quorum());
     assert!(redlock.close(PATIENCE).await);
     for server in &servers {

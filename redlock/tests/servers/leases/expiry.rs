@@ -5,7 +5,9 @@ use std::time::Duration;
 use redlock::{Cause, ExtendError, LockError, LossReason, ReleaseError};
 use testkit::{PATIENCE, RedisServer};
 
-use crate::support::{LONG_TTL, SECOND, command, connected, lock_keys, long_lived, millis, over};
+use crate::support::{
+    LONG_TTL, SECOND, builder_for, command, connected, lock_keys, long_lived, millis,
+};
 
 #[tokio::test]
 async fn an_expired_guard_cannot_extend_or_release_the_next_holders_lock() {
@@ -104,7 +106,7 @@ async fn a_tiny_ttl_is_rejected_or_gives_a_validity_below_the_ttl() {
 #[tokio::test]
 async fn a_ttl_above_max_ttl_is_rejected_on_acquire_and_on_extend() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(2 * SECOND)
         .max_ttl(4 * SECOND)
         .build()

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use redlock::{LockError, TtlProblem};
 use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
-use crate::support::{SECOND, command, connected, lock_keys, long_lived, millis, over};
+use crate::support::{SECOND, builder_for, command, connected, lock_keys, long_lived, millis};
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
@@ -99,7 +99,7 @@ async fn renewal_restores_a_lost_key_for_the_whole_hold_at_least_time() {
 #[tokio::test]
 async fn a_released_reader_blocks_writers_until_hold_at_least_is_over() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = over(&servers).build().unwrap();
+    let redlock = builder_for(&servers).build().unwrap();
     let start = Instant::now();
     redlock
         .lock_shared("catalog")

@@ -8,7 +8,9 @@ use redlock::{Guard, LockState, LossReason, ReleaseError};
 use testkit::{Mode, PATIENCE, Proxy, RedisServer};
 use tokio::runtime::Runtime;
 
-use crate::support::{SECOND, command, extended_on, lock_keys, millis, over, renewed, unguarded};
+use crate::support::{
+    SECOND, builder_for, command, extended_on, lock_keys, millis, renewed, unguarded,
+};
 
 /// Servers, and the runtime that only the test needs.
 fn servers() -> (Runtime, Vec<RedisServer>) {
@@ -20,9 +22,9 @@ fn servers() -> (Runtime, Vec<RedisServer>) {
 #[test]
 fn a_program_without_async_holds_its_lock_until_it_drops_the_guard() {
     let (runtime, servers) = servers();
-    let redlock = over(&servers).build().unwrap();
+    let redlock = builder_for(&servers).build().unwrap();
     let guard = redlock.blocking_lock("job").unwrap();
-    let other = over(&servers).wait(millis(200)).build().unwrap();
+    let other = builder_for(&servers).wait(millis(200)).build().unwrap();
     runtime.block_on(renewed(&guard));
     guard.renew_fast();
     runtime.block_on(extended_on(&servers[0], "job"));
@@ -38,7 +40,7 @@ fn a_program_without_async_holds_its_lock_until_it_drops_the_guard() {
 #[test]
 fn blocking_locks_give_mutual_exclusion_between_threads() {
     let (_runtime, servers) = servers();
-    let managers = [(); 2].map(|()| over(&servers).build().unwrap());
+    let managers = [(); 2].map(|()| builder_for(&servers).build().unwrap());
     let counter = AtomicU32::new(0);
     std::thread::scope(|scope| {
         for redlock in managers.iter().cycle().take(4) {
@@ -92,7 +94,7 @@ fn a_blocking_guard_deletes_its_key_before_its_drop_or_release_returns() {
 #[test]
 fn a_blocking_release_reports_a_lost_lock() {
     let (runtime, servers) = servers();
-    let redlock = over(&servers[..1]).build().unwrap();
+    let redlock = builder_for(&servers[..1]).build().unwrap();
     let guard = redlock.blocking_lock("job").unwrap();
     runtime.block_on(command(&servers[0], &["DEL", "job"]));
     assert_eq!(
@@ -104,7 +106,7 @@ fn a_blocking_release_reports_a_lost_lock() {
 #[test]
 fn the_async_api_works_on_an_executor_other_than_tokio() {
     let (_runtime, servers) = servers();
-    let redlock = over(&servers).owner("me").build().unwrap();
+    let redlock = builder_for(&servers).owner("me").build().unwrap();
     futures_executor::block_on(async {
         assert!(redlock.ready(30 * SECOND).await);
         assert!(redlock.preflight().await.has_quorum());
@@ -133,5 +135,5 @@ fn the_async_api_works_on_an_executor_other_than_tokio() {
 #[should_panic(expected = "Cannot start a runtime from within a runtime")]
 async fn blocking_lock_panics_when_called_from_async_code() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let _ = over(&servers).build().unwrap().blocking_lock("job");
+    let _ = builder_for(&servers).build().unwrap().blocking_lock("job");
 }

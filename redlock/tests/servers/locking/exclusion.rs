@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use redlock::{LockError, Redlock};
 use testkit::{PATIENCE, RedisServer};
 
-use crate::support::{SECOND, connected, lock_keys, long_lived, over};
+use crate::support::{SECOND, builder_for, connected, lock_keys, long_lived};
 
 const TASKS: usize = 24;
 const HANDLES: usize = 4;
@@ -84,7 +84,7 @@ async fn several_keys_are_taken_together_or_not_at_all() {
 async fn a_key_without_expiry_is_reported_as_contended_with_retry_after_max_ttl() {
     let servers = RedisServer::fleet(1).await.unwrap();
     crate::support::command(&servers[0], &["SET", "job", "by hand"]).await;
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(5 * SECOND)
         .max_ttl(7 * SECOND)
         .build()

@@ -5,8 +5,8 @@ use testkit::{PATIENCE, RedisServer, Restart};
 
 use crate::support::counters::counter_life;
 use crate::support::{
-    SECOND, command, connected, impatient, lock_keys, long_lived, millis, over, scripts_run,
-    warm_up,
+    SECOND, builder_for, command, connected, lock_keys, long_lived, millis, scripts_run, warm_up,
+    with_default_timeout,
 };
 
 const ACQUISITIONS: usize = 1_400;
@@ -62,7 +62,7 @@ fn assert_growing(tokens: &[FencingToken]) {
 async fn four_handles(servers: &[RedisServer]) -> Vec<Redlock> {
     let mut handles = Vec::new();
     for _ in 0..HANDLES {
-        handles.push(impatient(servers).await);
+        handles.push(with_default_timeout(servers).await);
     }
     handles
 }
@@ -120,7 +120,7 @@ async fn fencing_tokens_keep_growing_after_the_node_with_the_highest_counter_die
     warm_up(&redlock).await;
     servers[0].kill().await.unwrap();
     // Another process does not know the last token.
-    let other = over(&servers).build().unwrap();
+    let other = builder_for(&servers).build().unwrap();
     let guard = other.lock("job").await.unwrap();
     assert!(
         guard.fence().get() > 5_000_000_000_000_001,
@@ -324,7 +324,7 @@ async fn differing_fencing_counters_cost_no_extra_command_after_their_write_back
 async fn remember_tokens_sets_the_counter_ttl_on_each_acquire_and_extend() {
     let server = RedisServer::start().await.unwrap();
     let (servers, hour) = (std::slice::from_ref(&server), 3600 * SECOND);
-    let brief = over(servers).remember_tokens(hour).build().unwrap();
+    let brief = builder_for(servers).remember_tokens(hour).build().unwrap();
     let used = async |what: &str| {
         let left = counter_life(&server, "job").await;
         assert!(
@@ -361,7 +361,7 @@ async fn an_oversized_fence_floor_and_a_zero_max_hold_are_rejected() {
         matches!(refused, Err(LockError::InvalidMaxHold)),
         "{refused:?}"
     );
-    let endless = over(&servers)
+    let endless = builder_for(&servers)
         .node_timeout(std::time::Duration::MAX)
         .wait(None)
         .build()

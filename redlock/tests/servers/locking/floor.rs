@@ -11,12 +11,12 @@ use redlock::{FencingToken, RedisNode};
 use testkit::{RedisServer, eventually};
 
 use crate::support::counters::{
-    FLOOR, HOUR, MINUTE, TIMER, assert_long, assert_not_ahead, assert_short, counter_life,
-    counters, let_time_pass, time_of_day, token_of,
+    FLOOR, HOUR, MINUTE, TIMER, assert_long_counter_ttl, assert_not_ahead,
+    assert_short_counter_ttl, counter_life, counters, let_time_pass, time_of_day, token_of,
 };
 use crate::support::full_node::fill;
 use crate::support::sentinels::{three_sentinels_of, url_of};
-use crate::support::{command, connected, over, renewed, unguarded};
+use crate::support::{builder_for, command, connected, renewed, unguarded};
 
 const TTL: Duration = Duration::from_secs(10);
 
@@ -49,7 +49,7 @@ async fn fencing_counters_of_every_kind_of_lock_expire_a_minute_after_the_lease(
     ];
     let assert_all_short = async || {
         for name in ["alone", "one", "two", "read"] {
-            assert_short(&servers[0], name, TTL).await;
+            assert_short_counter_ttl(&servers[0], name, TTL).await;
         }
     };
     assert_all_short().await;
@@ -78,7 +78,7 @@ async fn a_lease_handed_between_tasks_leaves_a_short_lived_fencing_counter() {
     let tokens = try_join_all(turns).await.unwrap();
     let is_handed_on = |pair: &[u64]| pair[1] == pair[0] + 1;
     assert!(tokens.windows(2).any(is_handed_on), "{tokens:?}");
-    assert_short(&servers[0], "job", TTL).await;
+    assert_short_counter_ttl(&servers[0], "job", TTL).await;
 }
 
 #[tokio::test]
@@ -93,7 +93,7 @@ async fn lease_restores_and_token_write_backs_leave_short_lived_fencing_counters
     command(&servers[0], &["FLUSHALL"]).await;
     eventually(async || counters(&servers[0]).await == 2).await;
     for name in ["written", "read"] {
-        assert_short(&servers[0], name, TTL).await;
+        assert_short_counter_ttl(&servers[0], name, TTL).await;
     }
     drop(leases);
 
@@ -103,7 +103,7 @@ async fn lease_restores_and_token_write_backs_leave_short_lived_fencing_counters
     command(&servers[0], &["SET", counter, &ahead.to_string()]).await;
     assert!(token_of(&redlock, "differs").await > ahead);
     for server in &servers[..2] {
-        assert_short(server, "differs", TTL).await;
+        assert_short_counter_ttl(server, "differs", TTL).await;
     }
 }
 
@@ -125,7 +125,7 @@ async fn fencing_counters_are_short_lived_on_a_primary_behind_sentinels() {
     let sentinels = three_sentinels_of(&primary).await;
     let builder = unguarded().nodes([url_of(&sentinels)]);
     token_of(&builder.build().unwrap(), "job").await;
-    assert_short(&primary, "job", TTL).await;
+    assert_short_counter_ttl(&primary, "job", TTL).await;
 }
 
 #[tokio::test]
@@ -182,9 +182,9 @@ async fn a_large_fence_floor_does_not_raise_the_tokens_of_other_locks() {
     let redlock = connected(&servers).await;
     let ahead = time_of_day() + 3_600_000_000;
     let guard = redlock.lock("job").fence_floor(ahead).await.unwrap();
-    assert_long(&servers[0], "job").await;
+    assert_long_counter_ttl(&servers[0], "job").await;
     guard.extend(TTL).await.unwrap();
-    assert_long(&servers[0], "job").await;
+    assert_long_counter_ttl(&servers[0], "job").await;
     guard.release().await.unwrap();
 
     let_time_pass(&servers[0], TTL + MINUTE).await;
@@ -224,14 +224,14 @@ async fn list_shows_a_lock_kept_by_hold_at_least_after_its_release() {
 #[tokio::test]
 async fn a_fencing_counter_outlives_a_lease_of_several_hours() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = over(&servers).max_ttl(3 * HOUR).build().unwrap();
+    let redlock = builder_for(&servers).max_ttl(3 * HOUR).build().unwrap();
     let _writer = redlock.lock("written").ttl(3 * HOUR).await.unwrap();
     let _reader = redlock.lock_shared("read").ttl(3 * HOUR).await.unwrap();
     // A reader with a shorter lease must not shorten the counter.
     let brief = connected(&servers).await.lock_shared("read").await.unwrap();
     brief.release().await.unwrap();
     for name in ["written", "read"] {
-        assert_short(&servers[0], name, 3 * HOUR).await;
+        assert_short_counter_ttl(&servers[0], name, 3 * HOUR).await;
     }
 }
 
@@ -244,7 +244,7 @@ async fn renewal_at_maxmemory_keeps_counters_short_lived_and_the_token_floor_unc
     command(&servers[0], &["DEL", TIMER]).await;
     let stored = command(&servers[0], &["GET", FLOOR]).await;
     renewed(&guard).await;
-    assert_short(&servers[0], "job", TTL).await;
+    assert_short_counter_ttl(&servers[0], "job", TTL).await;
     assert_eq!(command(&servers[0], &["GET", FLOOR]).await, stored);
     assert_eq!(servers[0].keys(TIMER).await, [""; 0]);
     guard.release().await.unwrap();

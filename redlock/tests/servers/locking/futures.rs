@@ -5,7 +5,7 @@ use redlock::{Guard, LockError};
 use testkit::{PATIENCE, RedisServer};
 use tokio::task::JoinSet;
 
-use crate::support::{SECOND, connected, lock_keys, long_lived, over};
+use crate::support::{SECOND, builder_for, connected, lock_keys, long_lived};
 
 #[tokio::test]
 async fn lock_requests_are_futures_that_can_be_spawned_and_joined_directly() {
@@ -38,7 +38,7 @@ fn a_lock_request_can_be_passed_directly_to_block_on() {
         .build()
         .unwrap();
     let server = runtime.block_on(RedisServer::start()).unwrap();
-    let redlock = over(std::slice::from_ref(&server)).build().unwrap();
+    let redlock = builder_for(std::slice::from_ref(&server)).build().unwrap();
     assert!(runtime.block_on(redlock.lock("a")).unwrap().is_valid());
 }
 

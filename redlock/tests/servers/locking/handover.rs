@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use testkit::RedisServer;
 
 use crate::support::queue::{assert_free, holder, with_tokens};
-use crate::support::{LONG_TTL, long_lived, millis, over, scripts_run};
+use crate::support::{LONG_TTL, builder_for, long_lived, millis, scripts_run};
 
 #[tokio::test]
 async fn waiting_tasks_of_one_process_get_the_lock_in_fifo_order() {
@@ -79,7 +79,7 @@ async fn many_local_waiters_get_the_lock_with_few_commands_and_growing_tokens() 
 #[tokio::test]
 async fn a_waiter_with_another_ttl_acquires_from_the_nodes_instead_of_by_handover() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(LONG_TTL)
         .max_ttl(3 * LONG_TTL)
         .build()

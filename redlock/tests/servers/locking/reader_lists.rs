@@ -3,14 +3,14 @@
 use futures_util::future::try_join_all;
 use testkit::RedisServer;
 
-use crate::support::{SECOND, command, commands_run, connected, over};
+use crate::support::{SECOND, builder_for, command, commands_run, connected};
 
 #[tokio::test]
 async fn a_writer_blocks_readers_even_if_its_owner_name_resembles_a_reader_list() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let readers = connected(&servers).await;
     for owner in ["redlock:shared-cache", "redlock:shared"] {
-        let writers = over(&servers).owner(owner).build().unwrap();
+        let writers = builder_for(&servers).owner(owner).build().unwrap();
         let writer = writers.lock("x").await.unwrap();
         let refused = readers.try_lock("x").await.unwrap_err();
         assert!(refused.to_string().contains(owner), "{refused}");
@@ -49,7 +49,7 @@ async fn the_stored_reader_list_of_a_shared_lock_keeps_its_format() {
     let list = "redlock:shared\nlong:1\n0\nshort:2\n20000";
     command(&servers[0], &["SET", "x", list, "PX", "600000"]).await;
     let stored = async || command(&servers[0], &["GET", "x"]).await;
-    let redlock = over(&servers).owner("new").build().unwrap();
+    let redlock = builder_for(&servers).owner("new").build().unwrap();
     let reader = redlock.lock_shared("x").await.unwrap();
     let joined = stored().await;
     let own = joined.text().unwrap().strip_prefix(list).unwrap();

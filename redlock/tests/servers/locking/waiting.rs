@@ -7,14 +7,14 @@ use testkit::RedisServer;
 
 use crate::support::queue::queued;
 use crate::support::{
-    SECOND, command, commands_run, connected, impatient, long_lived, millis, over, scripts_run,
-    warm_up,
+    SECOND, builder_for, command, commands_run, connected, long_lived, millis, scripts_run,
+    warm_up, with_default_timeout,
 };
 
 #[tokio::test]
 async fn a_queued_waiter_that_times_out_during_an_outage_reports_the_outage() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = with_default_timeout(&servers).await;
     for server in &servers {
         server.kill().await.unwrap();
     }
@@ -150,7 +150,7 @@ async fn a_lock_request_with_a_zero_wait_still_makes_one_attempt() {
 #[tokio::test]
 async fn a_waiter_subscribed_to_release_notices_polls_about_once_a_second() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let holder = over(&servers)
+    let holder = builder_for(&servers)
         .ttl(60 * SECOND)
         .max_ttl(60 * SECOND)
         .build()

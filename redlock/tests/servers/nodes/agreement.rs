@@ -51,7 +51,7 @@ async fn the_simulated_node_matches_redis_on_an_exhausted_fencing_counter() {
     ];
     Nodes::new(&server)
         .await
-        .carry_out(&operations, 0)
+        .compare_answers(&operations, 0)
         .await
         .unwrap();
 }
@@ -88,7 +88,7 @@ async fn the_simulated_node_matches_redis_on_a_fencing_counter_that_was_never_ra
     });
     Nodes::new(&server)
         .await
-        .carry_out(&operations.collect::<Vec<_>>(), 0)
+        .compare_answers(&operations.collect::<Vec<_>>(), 0)
         .await
         .unwrap();
 }
@@ -118,5 +118,5 @@ async fn the_simulated_node_matches_redis_on_the_token_floor_after_a_high_counte
         reads: false,
     });
     let nodes = Nodes::new(&server).await;
-    nodes.carry_out(&operations, 0).await.unwrap();
+    nodes.compare_answers(&operations, 0).await.unwrap();
 }

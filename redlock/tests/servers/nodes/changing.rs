@@ -7,7 +7,9 @@ use redlock::{Builder, Guard, Redlock, RestartGuard};
 use testkit::{Proxy, RedisServer, Restart, eventually_within};
 use tokio::time::sleep;
 
-use crate::support::rollouts::{are_both_valid, clients_of, contend, overlaps, reaching};
+use crate::support::rollouts::{
+    are_both_valid, builder_with_unreachable, clients_of, contend, overlaps,
+};
 use crate::support::{SECOND, millis};
 
 const MAX_TTL: Duration = SECOND;
@@ -51,9 +53,9 @@ async fn growing_or_shrinking_by_one_node_in_each_rollout_never_gives_two_leases
 #[tokio::test]
 async fn leases_from_an_old_node_list_expire_within_the_restart_guard_time() {
     let [a, b, c] = fleet().await;
-    let of_one = last_lease(&briefly(reaching(&[a.url()], 0))).await;
+    let of_one = last_lease(&briefly(builder_with_unreachable(&[a.url()], 0))).await;
     sleep(W).await;
-    let of_three = last_lease(&briefly(reaching(&[b.url(), c.url()], 1))).await;
+    let of_three = last_lease(&briefly(builder_with_unreachable(&[b.url(), c.url()], 1))).await;
     assert!(!are_both_valid(&of_one, &of_three));
 }
 
@@ -72,10 +74,10 @@ async fn going_from_three_nodes_to_five_in_one_rollout_gives_two_leases() {
 #[tokio::test]
 async fn replacing_a_node_stopped_for_the_restart_guard_time_never_gives_two_leases() {
     let [a, b, old, new] = &fleet().await;
-    let before = last_lease(&briefly(reaching(&[a.url(), old.url()], 1))).await;
+    let before = last_lease(&briefly(builder_with_unreachable(&[a.url(), old.url()], 1))).await;
     old.kill().await.unwrap();
     sleep(W).await;
-    let after = last_lease(&briefly(reaching(&[b.url(), new.url()], 1))).await;
+    let after = last_lease(&briefly(builder_with_unreachable(&[b.url(), new.url()], 1))).await;
     assert!(!are_both_valid(&before, &after));
     assert_exclusion(&[a, b, old], &[a, b, new]).await;
 }
@@ -84,10 +86,16 @@ async fn replacing_a_node_stopped_for_the_restart_guard_time_never_gives_two_lea
 async fn replacing_a_stopped_node_without_waiting_gives_two_leases() {
     let [a, b, old, new] = &fleet().await;
     let (ttl, urls) = (60 * SECOND, [a.url(), old.url()]);
-    let holder = reaching(&urls, 1).ttl(ttl).max_ttl(ttl).build().unwrap();
+    let holder = builder_with_unreachable(&urls, 1)
+        .ttl(ttl)
+        .max_ttl(ttl)
+        .build()
+        .unwrap();
     let before = last_lease(&holder).await;
     old.kill().await.unwrap();
-    let rival = reaching(&[b.url(), new.url()], 1).build().unwrap();
+    let rival = builder_with_unreachable(&[b.url(), new.url()], 1)
+        .build()
+        .unwrap();
     assert!(are_both_valid(&before, &rival.lock("job").await.unwrap()));
 }
 
@@ -112,7 +120,7 @@ impl Moving {
     async fn start(guard: RestartGuard) -> Self {
         let [a, b, old, new] = fleet().await;
         for server in [&a, &b, &old, &new] {
-            let client = briefly(reaching(&[server.url()], 0).restart_guard(guard));
+            let client = briefly(builder_with_unreachable(&[server.url()], 0).restart_guard(guard));
             assert!(client.ready(60 * SECOND).await);
         }
         Self {
@@ -126,7 +134,10 @@ impl Moving {
     /// Returns a new client that reaches the address and one of the other nodes.
     fn client(&self, other: usize) -> Redlock {
         let address = format!("redis://{}", self.address.addr());
-        briefly(reaching(&[self.others[other].url(), address], 1).restart_guard(self.guard))
+        briefly(
+            builder_with_unreachable(&[self.others[other].url(), address], 1)
+                .restart_guard(self.guard),
+        )
     }
 
     fn lead_to(&self, server: usize) {

@@ -5,7 +5,7 @@ use redlock::node::{Peers, Request, Responder};
 use redlock::{Cause, LockError, Node, RedisNode, Redlock};
 use testkit::{RedisServer, Reply};
 
-use crate::support::{NODE_TIMEOUT, command, keeps_the_rules};
+use crate::support::{NODE_TIMEOUT, assert_works_as_node, command};
 
 #[tokio::test]
 async fn a_redis_node_passes_the_node_conformance_suite() {
@@ -84,5 +84,5 @@ async fn a_primary_with_a_replica_passes_the_node_conformance_suite() {
         matches!(info, Ok(Reply::Text(text)) if String::from_utf8_lossy(&text).contains("state=online"))
     })
     .await;
-    keeps_the_rules(&primary).await;
+    assert_works_as_node(&primary).await;
 }

@@ -6,8 +6,8 @@ use redlock::{Cause, LockError, Redlock, RestartGuard};
 use testkit::{PATIENCE, Proxy, RedisServer};
 
 use crate::support::{
-    LONG_TTL, NODE_TIMEOUT, SECOND, command, commands_run, connected, impatient, is_redis_6, logs,
-    millis, status,
+    LONG_TTL, NODE_TIMEOUT, SECOND, command, commands_run, connected, is_redis_6, logs, millis,
+    status, with_default_timeout,
 };
 
 /// The kernel's code for a connection with a keep-alive timer.
@@ -117,7 +117,7 @@ async fn a_reset_of_idle_connections_fails_no_lock_and_logs_no_warning() {
 #[tokio::test]
 async fn a_connection_that_stalls_is_given_up_and_replaced() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = with_default_timeout(&servers).await;
     servers[0].pause().await.unwrap();
     let cause = || async {
         match redlock.try_lock("order:42").await.unwrap_err() {

@@ -10,7 +10,7 @@ use rustls::crypto::{CryptoProvider, ring};
 use testkit::RedisServer;
 
 use crate::support::tls::TlsServer;
-use crate::support::{SECOND, connected, millis, over, own_process};
+use crate::support::{SECOND, builder_for, connected, millis, own_process};
 
 /// Runs `test` in a separate process, because a provider is installed for the whole process.
 fn in_own_process(test: &str, work: impl AsyncFnOnce()) {
@@ -66,7 +66,7 @@ fn the_provider_of_the_application_stays_when_tls_nodes_are_used() {
             // The server has no TLS, so the client reaches only the handshake.
             let servers = RedisServer::fleet(1).await.unwrap();
             let url = servers[0].url().replace("redis://", "rediss://");
-            let redlock = over(&[])
+            let redlock = builder_for(&[])
                 .nodes([url])
                 .node_timeout(millis(500))
                 .build()
@@ -99,7 +99,7 @@ fn an_application_can_install_its_own_provider_after_it_has_used_tls_nodes() {
                 RedisNode::open(&format!("{}#insecure", tls.url)),
                 RedisNode::open_with_tls(&tls.url, &certificates),
             ] {
-                let redlock = over(&[]).node(node.unwrap()).build().unwrap();
+                let redlock = builder_for(&[]).node(node.unwrap()).build().unwrap();
                 drop(redlock.lock("order:42").await.unwrap());
             }
             let installed = ring::default_provider().install_default();

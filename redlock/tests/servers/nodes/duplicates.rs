@@ -4,7 +4,7 @@ use redlock::{Cause, ExtendError, LockError};
 use testkit::{Mode, Proxy, RedisCluster, RedisServer};
 
 use crate::support::cli::{Notes, assert_status, ended, script, stderr};
-use crate::support::{SECOND, commands_run, over, status, unguarded};
+use crate::support::{SECOND, builder_for, commands_run, status, unguarded};
 
 /// Another address of `server`, which does not answer yet.
 async fn alias(server: &RedisServer) -> (Proxy, String) {
@@ -18,7 +18,7 @@ async fn alias(server: &RedisServer) -> (Proxy, String) {
 async fn a_lease_survives_a_late_duplicate_url_and_no_server_votes_twice() {
     let servers = RedisServer::fleet(2).await.unwrap();
     let (proxy, alias) = alias(&servers[0]).await;
-    let builder = over(&servers).nodes([&alias]);
+    let builder = builder_for(&servers).nodes([&alias]);
     let redlock = builder
         .ttl(60 * SECOND)
         .max_ttl(60 * SECOND)

@@ -6,10 +6,10 @@ use redlock::{LockError, Redlock, RestartGuard};
 use testkit::{PATIENCE, RedisCluster, RedisServer};
 use tracing::Level;
 
-use crate::support::managed::{rewriting, sharded_database};
+use crate::support::managed::{rewriting_proxy, sharded_database};
 use crate::support::{
-    LONG_TTL, NODE_TIMEOUT, SECOND, assert_quarantined_after_restart, command, lock_keys, logs,
-    over, unguarded, warm_up,
+    LONG_TTL, NODE_TIMEOUT, SECOND, assert_quarantined_after_restart, builder_for, command,
+    lock_keys, logs, unguarded, warm_up,
 };
 
 /// Three clusters of one shard each, as managed services offer them.
@@ -21,7 +21,7 @@ async fn clusters_of_one_shard() -> Vec<RedisServer> {
 #[tokio::test]
 async fn a_cluster_of_one_shard_works_as_a_plain_server() {
     let servers = clusters_of_one_shard().await;
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
         .build()
@@ -102,7 +102,7 @@ async fn locks_work_with_one_warning_on_a_server_that_denies_info_client_and_hel
     for refused in ["-info", "-client"] {
         command(&server, &["ACL", "SETUSER", "default", refused]).await;
     }
-    let redlock = over(std::slice::from_ref(&server))
+    let redlock = builder_for(std::slice::from_ref(&server))
         .restart_guard(RestartGuard::MaxTtl)
         .build()
         .unwrap();
@@ -132,7 +132,7 @@ async fn restarts_of_a_service_without_a_run_id_are_noticed() {
         ("redis_version:", "xedis_version:"),
         ("maxmemory_policy:", "xaxmemory_policy:"),
     ];
-    let proxy = rewriting(&server, renamed).await;
+    let proxy = rewriting_proxy(&server, renamed).await;
     let url = format!("redis://{}", proxy.addr());
     let builder = Redlock::builder()
         .nodes([&url])

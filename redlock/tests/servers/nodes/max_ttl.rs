@@ -6,11 +6,11 @@ use redlock::{Redlock, RestartGuard};
 use testkit::{RedisServer, Restart};
 use tracing::Level;
 
-use crate::support::{NODE_TIMEOUT, SECOND, command, logs, millis, over, warm_up};
+use crate::support::{NODE_TIMEOUT, SECOND, builder_for, command, logs, millis, warm_up};
 
 /// A client with a `max_ttl` of one second.
 fn short(servers: &[RedisServer]) -> Redlock {
-    over(servers)
+    builder_for(servers)
         .ttl(SECOND)
         .max_ttl(SECOND)
         .restart_guard(RestartGuard::MaxTtl)
@@ -21,7 +21,7 @@ fn short(servers: &[RedisServer]) -> Redlock {
 #[tokio::test]
 async fn after_node_restarts_a_client_waits_out_another_clients_longer_max_ttl() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let long = over(&servers)
+    let long = builder_for(&servers)
         .ttl(8 * SECOND)
         .max_ttl(8 * SECOND)
         .build()
@@ -59,7 +59,7 @@ async fn clients_with_different_max_ttl_each_log_one_warning() {
     let node = servers[0].url();
     let (one, other) = (
         short(&servers),
-        over(&servers).max_ttl(60 * SECOND).build().unwrap(),
+        builder_for(&servers).max_ttl(60 * SECOND).build().unwrap(),
     );
     warm_up(&one).await;
     warm_up(&other).await;
@@ -120,7 +120,7 @@ async fn the_max_ttl_key_expires_and_clients_with_a_shorter_max_ttl_do_not_renew
         };
         Duration::from_millis(u64::try_from(left).unwrap())
     };
-    warm_up(&over(&servers).max_ttl(60 * SECOND).build().unwrap()).await;
+    warm_up(&builder_for(&servers).max_ttl(60 * SECOND).build().unwrap()).await;
     let long = life().await;
     assert!(long > 110 * SECOND && long <= 120 * SECOND, "{long:?}");
     warm_up(&short(&servers)).await;

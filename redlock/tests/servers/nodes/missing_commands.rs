@@ -5,7 +5,7 @@ use redlock::node::suite::ask;
 use redlock::{Node as _, RedisNode};
 use testkit::RedisServer;
 
-use crate::support::{command, connected, keeps_the_rules, scripts_run, take_many};
+use crate::support::{assert_works_as_node, command, connected, scripts_run, take_many};
 
 async fn without(commands: &[&str]) -> RedisServer {
     let rename = |builder: testkit::RedisBuilder, name: &&str| {
@@ -17,7 +17,7 @@ async fn without(commands: &[&str]) -> RedisServer {
 
 #[tokio::test]
 async fn locks_work_on_a_server_without_the_script_command() {
-    keeps_the_rules(&without(&["SCRIPT"]).await).await;
+    assert_works_as_node(&without(&["SCRIPT"]).await).await;
 }
 
 #[tokio::test]

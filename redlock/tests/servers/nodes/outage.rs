@@ -3,12 +3,12 @@
 use redlock::{Cause, LockError};
 use testkit::{RedisServer, Restart};
 
-use crate::support::{SECOND, connected, impatient, millis};
+use crate::support::{SECOND, connected, millis, with_default_timeout};
 
 #[tokio::test]
 async fn try_lock_fails_as_unavailable_without_hanging_when_two_of_four_nodes_are_dead() {
     let servers = RedisServer::fleet(4).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = with_default_timeout(&servers).await;
     for server in &servers[..2] {
         server.kill().await.unwrap();
     }
@@ -25,7 +25,7 @@ async fn try_lock_fails_as_unavailable_without_hanging_when_two_of_four_nodes_ar
 #[tokio::test]
 async fn a_waiting_lock_request_succeeds_when_the_nodes_return_after_an_outage() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = with_default_timeout(&servers).await;
     for server in &servers {
         server.kill().await.unwrap();
     }

@@ -5,11 +5,11 @@ use std::time::Duration;
 use redlock::{Cause, LockError, Redlock, RestartGuard, TtlProblem};
 use testkit::{RedisServer, Restart};
 
-use crate::support::{NODE_TIMEOUT, SECOND, command, long_lived, millis, over};
+use crate::support::{NODE_TIMEOUT, SECOND, builder_for, command, long_lived, millis};
 
 /// A manager with the restart guard, after the quarantine of all nodes.
 async fn guarded(servers: &[RedisServer], ttl: Duration) -> Redlock {
-    let redlock = over(servers)
+    let redlock = builder_for(servers)
         .ttl(ttl)
         .max_ttl(ttl)
         .restart_guard(RestartGuard::MaxTtl)
@@ -99,7 +99,7 @@ async fn without_the_restart_guard_three_of_five_restarted_empty_allow_a_second_
 #[tokio::test]
 async fn freshly_started_nodes_are_reported_as_quarantined_and_a_lock_waits_for_them() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = over(&servers).ttl(4 * SECOND).max_ttl(4 * SECOND);
+    let redlock = builder_for(&servers).ttl(4 * SECOND).max_ttl(4 * SECOND);
     let redlock = redlock.restart_guard(RestartGuard::MaxTtl).build().unwrap();
     let error = redlock.try_lock("job").await.unwrap_err();
     let LockError::Unavailable { nodes, .. } = &error else {

@@ -9,7 +9,7 @@ use testkit::{Port, RedisServer, eventually};
 use crate::support::cli::Notes;
 use crate::support::recipes::passwords::rotating_node;
 use crate::support::recipes::{with_redlock, with_rslock};
-use crate::support::{SECOND, command, lock_keys, over, unguarded};
+use crate::support::{SECOND, builder_for, command, lock_keys, unguarded};
 
 #[tokio::test]
 async fn a_held_lock_survives_a_new_password_and_the_loss_of_all_connections() {
@@ -41,7 +41,7 @@ async fn a_held_lock_survives_a_new_password_and_the_loss_of_all_connections() {
     }
 
     eventually(|| async { guard.extend(ttl).await.is_ok() }).await;
-    let other = over(&servers).build().unwrap();
+    let other = builder_for(&servers).build().unwrap();
     assert!(other.try_lock("import").await.unwrap_err().is_contended());
     guard.release().await.unwrap();
 }

@@ -3,14 +3,14 @@
 use redlock::{Cause, LockError, Redlock, RestartGuard};
 use testkit::{Proxy, RedisServer};
 
-use crate::support::{SECOND, command, over, status};
+use crate::support::{SECOND, builder_for, command, status};
 
 #[tokio::test]
 async fn a_replica_does_not_vote() {
     let servers = RedisServer::fleet(2).await.unwrap();
     let port = servers[0].port().to_string();
     command(&servers[1], &["REPLICAOF", "127.0.0.1", &port]).await;
-    let redlock = over(&servers[1..]).build().unwrap();
+    let redlock = builder_for(&servers[1..]).build().unwrap();
     let error = redlock.try_lock("job").await.unwrap_err();
     let LockError::Unavailable { nodes, .. } = &error else {
         panic!("{error:?}")
@@ -56,7 +56,7 @@ async fn replicas_vote_some_time_after_their_promotion() {
     for server in &servers[1..] {
         command(server, &["REPLICAOF", "127.0.0.1", &port]).await;
     }
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(SECOND)
         .max_ttl(SECOND)
         .restart_guard(RestartGuard::MaxTtl)

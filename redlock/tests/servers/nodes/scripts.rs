@@ -11,7 +11,7 @@ use redlock::{Cause, FencingToken, RedisNode};
 use testkit::{PATIENCE, RedisServer};
 
 use crate::support::users::user;
-use crate::support::{LONG_TTL, command, lock_keys, long_lived, over};
+use crate::support::{LONG_TTL, builder_for, command, lock_keys, long_lived};
 
 #[tokio::test]
 async fn the_lock_script_is_reloaded_transparently_after_script_flush() {
@@ -39,7 +39,7 @@ async fn the_lock_script_is_reloaded_transparently_after_script_flush() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn scripts_flushed_under_load_leave_no_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
         .build()
@@ -64,7 +64,11 @@ async fn scripts_flushed_under_load_leave_no_key() {
         for server in &servers {
             command(server, &["SCRIPT", "FLUSH"]).await;
         }
-        let _ = over(&servers).build().unwrap().try_lock("another").await;
+        let _ = builder_for(&servers)
+            .build()
+            .unwrap()
+            .try_lock("another")
+            .await;
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     assert!(redlock.close(PATIENCE).await);
@@ -74,7 +78,7 @@ async fn scripts_flushed_under_load_leave_no_key() {
 #[tokio::test]
 async fn a_release_is_published_on_the_channel_of_its_key() {
     let server = RedisServer::start().await.unwrap();
-    let redlock = over(std::slice::from_ref(&server))
+    let redlock = builder_for(std::slice::from_ref(&server))
         .key_prefix("redlock:")
         .build()
         .unwrap();

@@ -5,7 +5,7 @@ use redis::sentinel::{SentinelClient, SentinelServerType};
 use redlock::{Cause, LockError, RedisNode, Redlock};
 use testkit::{PATIENCE, RedisCluster, RedisServer, Sentinel};
 
-use crate::support::{LONG_TTL, SECOND, assert_quarantined_after_restart, over, unguarded};
+use crate::support::{LONG_TTL, SECOND, assert_quarantined_after_restart, builder_for, unguarded};
 
 /// Locks, contends, extends and releases.
 async fn smoke(redlock: &Redlock, resource: &str) {
@@ -108,7 +108,7 @@ async fn a_cluster_node_locks_on_all_shards_and_rejects_cross_slot_locks() {
 async fn locking_through_one_cluster_master_leaves_no_lock_key_on_any_shard() {
     let cluster = RedisCluster::start().await.unwrap();
     let servers = cluster.shards();
-    let redlock = over(&servers[..1])
+    let redlock = builder_for(&servers[..1])
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
         .build()
@@ -132,7 +132,7 @@ async fn locking_through_one_cluster_master_leaves_no_lock_key_on_any_shard() {
 async fn a_replica_of_a_cluster_does_not_vote() {
     let mut cluster = RedisCluster::start().await.unwrap();
     let replica = cluster.add_replica(0).await.unwrap();
-    let redlock = over(std::slice::from_ref(&replica)).build().unwrap();
+    let redlock = builder_for(std::slice::from_ref(&replica)).build().unwrap();
     let error = redlock.try_lock("order:42").await.unwrap_err();
     let LockError::Unavailable { nodes, .. } = &error else {
         panic!("{error:?}")

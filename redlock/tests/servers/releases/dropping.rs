@@ -4,13 +4,13 @@
 use testkit::{PATIENCE, RedisServer};
 use tokio::runtime::Runtime;
 
-use crate::support::{LONG_TTL, lock_keys, over};
+use crate::support::{LONG_TTL, builder_for, lock_keys};
 
 #[test]
 fn a_guard_dropped_outside_a_runtime_releases() {
     let runtime = Runtime::new().unwrap();
     let servers = runtime.block_on(RedisServer::fleet(3)).unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
         .build()
@@ -31,7 +31,7 @@ fn a_guard_dropped_after_its_runtime_has_ended_releases_its_lock() {
     let runtime = Runtime::new().unwrap();
     let servers = runtime.block_on(RedisServer::fleet(1)).unwrap();
     let inner = Runtime::new().unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
         .build()
@@ -49,7 +49,7 @@ fn a_guard_dropped_after_its_runtime_has_ended_releases_its_lock() {
 #[tokio::test]
 async fn a_dropped_manager_still_delivers_its_releases() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
         .build()
@@ -67,7 +67,7 @@ async fn managers_dropped_with_their_guards_leave_no_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
     for manager in 0..500 {
         drop(
-            over(&servers)
+            builder_for(&servers)
                 .ttl(LONG_TTL)
                 .max_ttl(LONG_TTL)
                 .build()
@@ -84,7 +84,7 @@ async fn managers_dropped_with_their_guards_leave_no_key() {
 fn a_release_is_delivered_after_the_runtime_of_its_connection_has_ended() {
     let (first, second) = (Runtime::new().unwrap(), Runtime::new().unwrap());
     let servers = second.block_on(RedisServer::fleet(1)).unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
         .build()

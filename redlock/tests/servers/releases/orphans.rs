@@ -7,7 +7,7 @@ use redlock::LockError;
 use testkit::{PATIENCE, RedisServer};
 
 use crate::support::{
-    LONG_TTL, SECOND, lock_keys, long_lived, median, millis, over, seeded_rng, status,
+    LONG_TTL, SECOND, builder_for, lock_keys, long_lived, median, millis, seeded_rng, status,
 };
 
 /// A client that drops the futures of slow nodes would fail here: it sends their acquire, but never
@@ -27,7 +27,7 @@ async fn three_thousand_lock_cycles_on_five_nodes_leave_no_key() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lock_requests_dropped_in_flight_leave_no_key() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
         .build()
@@ -112,7 +112,7 @@ async fn a_release_is_delivered_when_an_unreachable_node_comes_back() {
 #[tokio::test]
 async fn a_grant_that_comes_after_the_timeout_is_released() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .node_timeout(millis(50))
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
@@ -135,7 +135,7 @@ async fn a_grant_that_comes_after_the_timeout_is_released() {
 #[tokio::test]
 async fn a_release_for_a_hung_node_makes_close_fail_and_is_delivered_later() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .node_timeout(2 * SECOND)
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
@@ -160,7 +160,7 @@ async fn a_release_for_a_hung_node_makes_close_fail_and_is_delivered_later() {
 #[tokio::test]
 async fn a_release_that_a_busy_node_rejected_is_retried() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
         .build()

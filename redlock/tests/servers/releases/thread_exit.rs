@@ -6,7 +6,7 @@ use futures_util::FutureExt as _;
 use redlock::{Guard, LockRequest, Redlock};
 use testkit::{RedisServer, eventually};
 
-use crate::support::{LONG_TTL, lock_keys, over};
+use crate::support::{LONG_TTL, builder_for, lock_keys};
 
 thread_local! {
     static KEPT: RefCell<Option<(Guard, LockRequest, Redlock)>> = const { RefCell::new(None) };
@@ -26,7 +26,7 @@ async fn guard_and_follower(redlock: &Redlock) -> (Guard, LockRequest) {
 #[tokio::test]
 async fn a_thread_that_ends_releases_the_locks_in_its_thread_locals() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let builders = [over(&servers), over(&servers)];
+    let builders = [builder_for(&servers), builder_for(&servers)];
     let thread = std::thread::spawn(move || {
         // Variables are dropped in the reverse order of their first use.
         KEPT.set(None);

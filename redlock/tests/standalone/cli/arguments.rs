@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::cli::{assert_status, bare, output, stderr, stdout};
+use crate::support::cli::{assert_status, output, stderr, stdout, unconfigured_command};
 
 const NODES: (&str, &str) = ("REDLOCK_NODES", "redis://127.0.0.1:1");
 
@@ -183,7 +183,7 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
         (&["walk"], NODES, &["walk"]),
     ];
     for (args, (name, value), parts) in cases {
-        let mut command = bare(args);
+        let mut command = unconfigured_command(args);
         command.env(name, value);
         let output = output(command).await;
         assert_status(&output, 64);
@@ -309,7 +309,7 @@ async fn a_usage_error_names_the_likely_mistake_without_stray_text() {
             "` and `",
         ),
     ] {
-        let mut command = bare(&["run", "job", flag, value, "--", "true"]);
+        let mut command = unconfigured_command(&["run", "job", flag, value, "--", "true"]);
         command.env(NODES.0, NODES.1);
         let output = output(command).await;
         assert_status(&output, 64);
@@ -336,7 +336,7 @@ async fn run_without_the_double_dash_fails_and_shows_where_it_belongs() {
         "run job rsync --ttl soon",
         "run job --json du -h .",
     ] {
-        let output = output(bare(&Vec::from_iter(line.split(' ')))).await;
+        let output = output(unconfigured_command(&Vec::from_iter(line.split(' ')))).await;
         assert_status(&output, 64);
         let said = stderr(&output);
         assert!(
@@ -351,7 +351,7 @@ async fn run_without_the_double_dash_fails_and_shows_where_it_belongs() {
 #[tokio::test]
 async fn the_error_for_an_invalid_restart_guard_names_the_environment_variable() {
     for value in ["soon", "0", "86401"] {
-        let mut command = bare(&["preflight", "--json"]);
+        let mut command = unconfigured_command(&["preflight", "--json"]);
         command
             .env(NODES.0, NODES.1)
             .env("REDLOCK_RESTART_GUARD", value);
@@ -372,12 +372,12 @@ async fn the_error_for_an_invalid_restart_guard_names_the_environment_variable()
 
 #[tokio::test]
 async fn with_the_json_flag_usage_errors_are_printed_as_json() {
-    let misused = output(bare(&["run", "--json"])).await;
+    let misused = output(unconfigured_command(&["run", "--json"])).await;
     assert_status(&misused, 64);
     let error: Value = serde_json::from_str(&stderr(&misused)).unwrap();
     assert_eq!(error["code"], "usage");
     // Options after `--` belong to the command.
-    let misused = output(bare(&["run", "--", "true", "--json"])).await;
+    let misused = output(unconfigured_command(&["run", "--", "true", "--json"])).await;
     assert_status(&misused, 64);
     assert!(
         stderr(&misused).starts_with("error:"),
@@ -389,7 +389,7 @@ async fn with_the_json_flag_usage_errors_are_printed_as_json() {
 #[tokio::test]
 async fn shell_completions_include_the_subcommands_and_flags() {
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
-        let output = output(bare(&["completions", shell])).await;
+        let output = output(unconfigured_command(&["completions", shell])).await;
         assert_status(&output, 0);
         let text = stdout(&output);
         for word in [
@@ -418,7 +418,7 @@ async fn the_help_of_redlock_run_lists_the_exit_statuses() {
         "run -r a -r b --help",
         "run job --ttl 5 --help -- true",
     ] {
-        let output = output(bare(&Vec::from_iter(line.split(' ')))).await;
+        let output = output(unconfigured_command(&Vec::from_iter(line.split(' ')))).await;
         assert_status(&output, 0);
         for status in ["75", "69", "76", "64", "126", "127"] {
             assert!(stdout(&output).contains(status), "{line}: {status}");
@@ -439,7 +439,7 @@ async fn a_cli_error_states_a_cause_shared_by_several_nodes_only_once() {
         &["list"],
         &["release", "--force", "job"],
     ] {
-        let mut command = bare(args);
+        let mut command = unconfigured_command(args);
         command.env("REDLOCK_NODES", urls.join(","));
         let failed = output(command).await;
         assert_status(&failed, 69);

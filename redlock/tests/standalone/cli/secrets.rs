@@ -2,7 +2,7 @@
 
 use futures_util::{StreamExt as _, stream};
 
-use crate::support::secrets::{ENDS, encoded, printed};
+use crate::support::secrets::{ENDS, encoded, output_without_passwords};
 
 /// The subcommands that use nodes.
 const VERBS: [&[&str]; 4] = [
@@ -29,14 +29,16 @@ async fn the_cli_never_prints_a_url_password_whatever_its_characters() {
         };
         let text = match number % 5 {
             0 => {
-                printed(
+                output_without_passwords(
                     &[verb, json, &["--nodes", &url], rest].concat(),
                     None,
                     &[64, 69],
                 )
                 .await
             }
-            _ => printed(&[verb, json, rest].concat(), Some(&url), &[64, 69]).await,
+            _ => {
+                output_without_passwords(&[verb, json, rest].concat(), Some(&url), &[64, 69]).await
+            }
         };
         assert!(
             text.contains("127.0.0.1:1") && !text.contains("me:"),
@@ -68,9 +70,9 @@ async fn is_not_repeated(url: &str) {
         &["completions", url],
         &[url],
     ] {
-        printed(args, Some(url), &[64]).await;
+        output_without_passwords(args, Some(url), &[64]).await;
     }
-    printed(&["run", "--help"], Some(url), &[0]).await;
+    output_without_passwords(&["run", "--help"], Some(url), &[0]).await;
 }
 
 #[tokio::test]
@@ -99,7 +101,7 @@ async fn a_private_key_passed_instead_of_its_file_path_is_not_printed() {
         };
         for given in [&[option, &value][..], &[&format!("{option}={value}")]] {
             let args = [other, given].concat();
-            let text = printed(&args, Some("rediss://127.0.0.1:1"), &[64]).await;
+            let text = output_without_passwords(&args, Some("rediss://127.0.0.1:1"), &[64]).await;
             assert!(text.contains(option), "{text}");
         }
     }

@@ -3,7 +3,7 @@
 use metrics_util::debugging::DebuggingRecorder;
 use redlock::{LockError, Redlock, RestartGuard, SimNode};
 
-use crate::support::metrics::seen;
+use crate::support::metrics::metric_counts;
 use crate::support::{SECOND, millis};
 
 async fn everything() {
@@ -70,7 +70,7 @@ fn metrics_count_lock_attempts_handovers_renewals_and_losses() {
         .build()
         .unwrap();
     ::metrics::with_local_recorder(&recorder, || runtime.block_on(everything()));
-    let seen = seen(&recorder.snapshotter());
+    let seen = metric_counts(&recorder.snapshotter());
     let at = |name: &str| seen.get(name).copied().unwrap_or_default();
     for (name, count) in [
         ("redlock_attempts_total won", 4),
@@ -114,7 +114,10 @@ fn the_heal_metric_does_not_count_a_heal_that_the_node_rejects() {
         tokio::time::sleep(10 * SECOND).await;
     };
     ::metrics::with_local_recorder(&recorder, || runtime.block_on(taken_for_a_while));
-    assert_eq!(seen(&recorder.snapshotter())["redlock_heals_total"], 1);
+    assert_eq!(
+        metric_counts(&recorder.snapshotter())["redlock_heals_total"],
+        1
+    );
 }
 
 #[test]
@@ -143,7 +146,7 @@ fn the_request_metric_counts_each_lock_request_once_with_its_outcome() {
         redlock.lock("other").wait(SECOND).await.unwrap_err();
     };
     ::metrics::with_local_recorder(&recorder, || runtime.block_on(requests));
-    let seen = seen(&recorder.snapshotter());
+    let seen = metric_counts(&recorder.snapshotter());
     for (outcome, count) in [
         ("acquired", 1),
         ("contended", 4),

@@ -4,7 +4,7 @@ use testkit::RedisServer;
 use testkit::documents::Document;
 use tokio::process::Command;
 
-use crate::support::cli::{Notes, assert_status, bare, output, stderr, stdout};
+use crate::support::cli::{Notes, assert_status, output, stderr, stdout, unconfigured_command};
 
 const NODES: &str = "redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3";
 
@@ -58,12 +58,12 @@ async fn each_documented_systemd_service_runs_its_job_and_sets_kill_mode_mixed()
             .unwrap();
         let (options, _job) = start.split_once(" -- ").unwrap();
         let args: Vec<_> = options.split(' ').chain(["--", "echo", "ran"]).collect();
-        let mut service = bare(&args);
+        let mut service = unconfigured_command(&args);
         service.envs(variables);
         let ran = output(service).await;
         assert_status(&ran, 0);
         assert_eq!(stdout(&ran), "ran\n", "{name}");
     }
-    let help = stdout(&output(bare(&["run", "--help"])).await);
+    let help = stdout(&output(unconfigured_command(&["run", "--help"])).await);
     assert!(help.contains("KillMode=mixed"), "{help}");
 }

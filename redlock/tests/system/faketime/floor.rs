@@ -3,9 +3,10 @@
 use testkit::{PATIENCE, RedisServer};
 
 use crate::support::counters::{
-    MINUTE, assert_long, assert_not_ahead, counters, let_time_pass, time_of_day, token_of,
+    MINUTE, assert_long_counter_ttl, assert_not_ahead, counters, let_time_pass, time_of_day,
+    token_of,
 };
-use crate::support::{connected, over, own_process, unguarded, with_clock};
+use crate::support::{builder_for, connected, own_process, unguarded, with_clock};
 
 /// Locks `job` in a new process whose clock is this many seconds `ahead`. Returns its token and its
 /// time of day.
@@ -65,7 +66,7 @@ async fn a_client_clock_a_year_ahead_does_not_inflate_the_tokens_of_other_locks(
     token_of(&redlock, "other").await;
     let (ahead, _) = lock_with_clock(&servers, 365 * 86_400).await;
     assert!(ahead > time_of_day() + 364 * 86_400_000_000);
-    assert_long(&servers[0], "job").await;
+    assert_long_counter_ttl(&servers[0], "job").await;
 
     let_time_pass(&servers[0], 2 * MINUTE).await;
     assert_not_ahead(token_of(&redlock, "other").await);
@@ -75,9 +76,9 @@ async fn a_client_clock_a_year_ahead_does_not_inflate_the_tokens_of_other_locks(
 #[tokio::test]
 async fn preflight_warns_of_a_node_whose_clock_is_behind_and_keeps_counters_longer() {
     let servers = [with_clock(-60).start().await.unwrap()];
-    let redlock = over(&servers).build().unwrap();
+    let redlock = builder_for(&servers).build().unwrap();
     token_of(&redlock, "job").await;
-    assert_long(&servers[0], "job").await;
+    assert_long_counter_ttl(&servers[0], "job").await;
     let preflight = redlock.preflight().await.to_string();
     assert!(preflight.contains("more than 5s ahead"), "{preflight}");
 }

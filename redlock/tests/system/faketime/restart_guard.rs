@@ -5,7 +5,7 @@ use rand::rngs::StdRng;
 use redlock::{Cause, Redlock, RestartGuard};
 use testkit::{RedisServer, Restart};
 
-use crate::support::{SECOND, millis, over, seeded_rng, with_clock};
+use crate::support::{SECOND, builder_for, millis, seeded_rng, with_clock};
 
 /// The random values of a run: ttl and `max_ttl` of three clients in milliseconds, how many seconds
 /// the clock of each node is ahead, the node that stays up, and whether the first client renews its
@@ -35,7 +35,9 @@ impl Case {
 
     fn client(&self, number: usize, servers: &[RedisServer]) -> Redlock {
         let (ttl, max_ttl) = self.settings[number];
-        let builder = over(servers).ttl(millis(ttl)).max_ttl(millis(max_ttl));
+        let builder = builder_for(servers)
+            .ttl(millis(ttl))
+            .max_ttl(millis(max_ttl));
         builder.restart_guard(RestartGuard::MaxTtl).build().unwrap()
     }
 
@@ -90,7 +92,7 @@ async fn a_clock_skew_of_two_seconds_does_not_quarantine_a_long_running_node() {
     let server = with_clock(-2).start().await.unwrap();
     let servers = std::slice::from_ref(&server);
     let manager = || {
-        over(servers)
+        builder_for(servers)
             .ttl(SECOND)
             .max_ttl(SECOND)
             .restart_guard(RestartGuard::MaxTtl)

@@ -3,14 +3,14 @@
 use futures_util::future::try_join_all;
 use testkit::{PATIENCE, RedisServer};
 
-use crate::support::{LONG_TTL, SECOND, command, lock_keys, millis, over, warm_up};
+use crate::support::{LONG_TTL, SECOND, builder_for, command, lock_keys, millis, warm_up};
 
 /// An extension and a heal reach a hanging node long after the lock was released.
 #[tokio::test]
 async fn a_late_heal_or_extend_leaves_no_key_behind() {
     let servers = RedisServer::fleet(5).await.unwrap();
     // Two nodes are down, so all others must answer in time, even on a busy machine.
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .node_timeout(millis(500))
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
@@ -41,7 +41,7 @@ async fn a_late_heal_or_extend_leaves_no_key_behind() {
 #[tokio::test]
 async fn locks_sent_to_a_hung_node_are_released_when_it_resumes() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock = over(&servers)
+    let redlock = builder_for(&servers)
         .ttl(LONG_TTL)
         .max_ttl(LONG_TTL)
         .restart_guard(redlock::RestartGuard::Off)
@@ -78,7 +78,7 @@ async fn locks_sent_to_a_hung_node_are_released_when_it_resumes() {
 #[tokio::test]
 async fn no_name_stays_blocked_after_a_majority_was_frozen_for_several_ttls() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let builder = over(&servers).ttl(4 * SECOND).max_ttl(4 * SECOND);
+    let builder = builder_for(&servers).ttl(4 * SECOND).max_ttl(4 * SECOND);
     let redlock = builder.node_timeout(millis(50)).build().unwrap();
     warm_up(&redlock).await;
     for server in &servers[1..] {

@@ -7,7 +7,7 @@ use redlock::{Cause, Redlock};
 use testkit::{RedisServer, Restart};
 use tracing::Level;
 
-use crate::support::{SECOND, logs, millis, over, status};
+use crate::support::{SECOND, builder_for, logs, millis, status};
 
 /// Takes locks for this time. All must be granted.
 async fn keep_locking(redlock: &Redlock, time: Duration) {
@@ -48,7 +48,7 @@ async fn each_outage_of_a_node_is_logged_once_and_so_is_its_end() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let node = servers[2].url();
     servers[2].kill().await.unwrap();
-    let redlock = over(&servers).build().unwrap();
+    let redlock = builder_for(&servers).build().unwrap();
     logged(&redlock, &node, &[Level::WARN]).await;
     assert!(
         logs::about(&node)[0].1.contains("cannot connect"),
@@ -72,7 +72,7 @@ async fn an_unresolvable_node_host_name_is_logged_once() {
     logs::keep();
     let servers = RedisServer::fleet(2).await.unwrap();
     let node = "redis://redis-3.invalid:6379";
-    let redlock = over(&servers).nodes([node]).build().unwrap();
+    let redlock = builder_for(&servers).nodes([node]).build().unwrap();
     logged(&redlock, node, &[Level::WARN]).await;
     assert!(status(&redlock, node).is_some(), "it does not vote");
 }

@@ -4,14 +4,15 @@ use std::fs::File;
 
 use testkit::{SentinelGroup, eventually};
 
-use crate::support::cli::{Notes, bare, ended};
+use crate::support::cli::{Notes, ended, unconfigured_command};
 
 #[tokio::test]
 async fn a_job_keeps_its_lock_through_a_planned_failover_and_the_standby_waits() {
     let group = SentinelGroup::start(1).await.unwrap();
     let notes = Notes::new();
     let run = |name: &str, script: &str| {
-        let mut run = bare(&["run", "job", "--wait", "forever", "--", "sh", "-c", script]);
+        let mut run =
+            unconfigured_command(&["run", "job", "--wait", "forever", "--", "sh", "-c", script]);
         run.env("REDLOCK_NODES", group.url())
             .current_dir(notes.path(""));
         run.stderr(File::create(notes.path(name)).unwrap());
@@ -27,7 +28,14 @@ async fn a_job_keeps_its_lock_through_a_planned_failover_and_the_standby_waits()
     // than a lease.
     eventually(async || !group.is_primary(0).await).await;
     let check = ["preflight", "--nodes", &group.url()];
-    let votes = async || bare(&check).output().await.unwrap().status.success();
+    let votes = async || {
+        unconfigured_command(&check)
+            .output()
+            .await
+            .unwrap()
+            .status
+            .success()
+    };
     eventually(votes).await;
     assert_eq!(notes.read("order"), "", "{}", notes.read("holder"));
 

@@ -4,7 +4,7 @@
 use testkit::RedisServer;
 use tokio::process::Command;
 
-use crate::support::cli::{Notes, assert_status, bare, output, stderr};
+use crate::support::cli::{Notes, assert_status, output, stderr, unconfigured_command};
 
 const LIBRARY: &str = r#"
 #define _GNU_SOURCE
@@ -31,7 +31,7 @@ async fn a_slow_dns_lookup_is_reported_on_timeout_and_a_longer_wait_runs_the_job
     assert_status(&output(compiler).await, 0);
     let server = RedisServer::start().await.unwrap();
     let run = async |options: &[&str]| {
-        let mut run = bare(&[&["run", "job"], options, &["--", "true"]].concat());
+        let mut run = unconfigured_command(&[&["run", "job"], options, &["--", "true"]].concat());
         run.env(
             "REDLOCK_NODES",
             format!("redis://localhost:{}", server.port()),

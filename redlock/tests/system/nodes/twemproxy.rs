@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use testkit::{Mode, PATIENCE, Port, Process, Proxy, RedisServer, Reply, Restart};
 
 use crate::support::cli::{assert_status, stdout};
-use crate::support::users::against;
+use crate::support::users::run_with_url;
 use crate::support::{
     LONG_TTL, SECOND, command, connected, lock_keys, millis, scripts_run, unguarded,
 };
@@ -68,7 +68,7 @@ impl Twemproxy {
 
     async fn assert_preflight_names_sharding(&self) {
         let url = self.url();
-        for preflight in join_all((0..10).map(|_| against(&url, &["preflight"]))).await {
+        for preflight in join_all((0..10).map(|_| run_with_url(&url, &["preflight"]))).await {
             assert_status(&preflight, 69);
             let said = stdout(&preflight);
             assert!(said.contains("proxy that shards"), "{said}");
@@ -80,7 +80,7 @@ impl Twemproxy {
 async fn three_servers_with_the_script() -> Vec<RedisServer> {
     let servers = RedisServer::fleet(3).await.unwrap();
     for server in &servers {
-        assert_status(&against(&server.url(), &["preflight"]).await, 0);
+        assert_status(&run_with_url(&server.url(), &["preflight"]).await, 0);
     }
     servers
 }
@@ -145,7 +145,7 @@ async fn preflight_fails_behind_a_sharding_twemproxy_and_leaves_only_the_users_k
     // Clients count the proxy's vote, so two healthy nodes do not make up for it.
     let healthy = RedisServer::fleet(2).await.unwrap();
     let urls = [proxy.url(), healthy[0].url(), healthy[1].url()].join(",");
-    let preflight = against(&urls, &["preflight", "--node-timeout", "2s"]).await;
+    let preflight = run_with_url(&urls, &["preflight", "--node-timeout", "2s"]).await;
     assert_status(&preflight, 69);
     assert!(
         stdout(&preflight).starts_with("locks are not safe"),

@@ -8,7 +8,7 @@ use std::process::Command;
 use redlock::{Builder, LockError, Redlock};
 use testkit::{Child, PATIENCE, RedisServer};
 
-use crate::support::{LONG_TTL, SECOND, over};
+use crate::support::{LONG_TTL, SECOND, builder_for};
 
 const POTTERY: &str = r#"
 import sys
@@ -60,7 +60,7 @@ impl Foreign {
 
 async fn exclude_each_other(script: &str, family: impl Fn(Builder) -> Builder) {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let ours: Redlock = family(over(&servers).ttl(LONG_TTL).max_ttl(LONG_TTL))
+    let ours: Redlock = family(builder_for(&servers).ttl(LONG_TTL).max_ttl(LONG_TTL))
         .build()
         .unwrap();
     let theirs = Foreign::start(script, &servers);

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use testkit::{Mode, Port, Proxy, RedisServer};
 use tokio::time::sleep;
 
-use crate::support::cli::{Notes, assert_status, bare, ended};
+use crate::support::cli::{Notes, assert_status, ended, unconfigured_command};
 use crate::support::{SECOND, millis};
 
 const OUTAGE: Duration = millis(5_500);
@@ -26,7 +26,7 @@ async fn survives(outage: Outage, after: Duration) {
     let closed = Port::draw().unwrap();
     let notes = Notes::new();
     let job = format!("echo >{}; {}", notes.quoted("started"), notes.until_end());
-    let mut run = bare(&["run", "job", "--", "sh", "-c", &job]);
+    let mut run = unconfigured_command(&["run", "job", "--", "sh", "-c", &job]);
     run.env("REDLOCK_NODES", format!("redis://{}", entrance.addr()))
         .env("REDLOCK_RESTART_GUARD", "off");
     let run = run.spawn().unwrap();

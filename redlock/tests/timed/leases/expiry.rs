@@ -5,12 +5,12 @@ use std::time::Instant;
 use redlock::LossReason;
 use testkit::RedisServer;
 
-use crate::support::{SECOND, connected, impatient, millis, over};
+use crate::support::{SECOND, builder_for, connected, millis, with_default_timeout};
 
 #[tokio::test]
 async fn a_guard_reports_its_loss_at_the_deadline_although_all_nodes_hang() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = with_default_timeout(&servers).await;
     let mut late = Vec::new();
     for round in 0..3 {
         let guard = redlock
@@ -55,7 +55,7 @@ async fn a_lock_is_held_no_longer_than_max_hold() {
     assert!(guard.validity() <= millis(510), "{:?}", guard.validity());
     assert_eq!(guard.lost().await, LossReason::MaxHold);
     assert!(guard.extend(millis(600)).await.is_err(), "and not beyond");
-    let other = over(&servers).build().unwrap();
+    let other = builder_for(&servers).build().unwrap();
     other
         .lock("job")
         .wait(2 * SECOND)

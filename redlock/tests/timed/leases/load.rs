@@ -5,7 +5,9 @@ use std::time::Instant;
 use redlock::{Redlock, RestartGuard};
 use testkit::{Mode, Proxy, RedisServer};
 
-use crate::support::{SECOND, count_lost, impatient, millis, over, take_many, warm_up};
+use crate::support::{
+    SECOND, builder_for, count_lost, millis, take_many, warm_up, with_default_timeout,
+};
 
 /// Two commands are sent in each round trip, with all requests that came meanwhile.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -33,7 +35,10 @@ async fn thousands_of_leases_are_renewed_over_a_slow_network() {
 async fn thousands_of_simultaneous_requests_for_free_locks_all_succeed() {
     let servers = RedisServer::fleet(3).await.unwrap();
     // This is a new manager, so the test includes its first connections.
-    let redlock = over(&servers).node_timeout(millis(50)).build().unwrap();
+    let redlock = builder_for(&servers)
+        .node_timeout(millis(50))
+        .build()
+        .unwrap();
     let started = Instant::now();
     let guards = take_many(&redlock, 12_000).await;
     eprintln!("{} locks after {:?}", guards.len(), started.elapsed());
@@ -44,7 +49,7 @@ async fn thousands_of_simultaneous_requests_for_free_locks_all_succeed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn thousands_of_leases_survive_a_short_hang_of_their_node() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = with_default_timeout(&servers).await;
     let mut guards = Vec::new();
     for lease in 0..5_000 {
         guards.push(

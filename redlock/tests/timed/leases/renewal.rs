@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use testkit::RedisServer;
 
-use crate::support::{SECOND, impatient, millis};
+use crate::support::{SECOND, millis, with_default_timeout};
 
 #[tokio::test]
 async fn a_lease_survives_a_short_outage_of_all_nodes() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = with_default_timeout(&servers).await;
     let guard = redlock.lock("job").ttl(2 * SECOND).await.unwrap();
     for server in &servers {
         server.pause().await.unwrap();

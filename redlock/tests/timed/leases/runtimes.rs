@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 use testkit::RedisServer;
 use tokio::runtime::Runtime;
 
-use crate::support::{SECOND, lock_keys, millis, over};
+use crate::support::{SECOND, builder_for, lock_keys, millis};
 
 #[test]
 fn a_manager_outlives_the_runtime_of_its_first_use() {
     let servers = Runtime::new().unwrap();
     let servers = (servers.block_on(RedisServer::fleet(3)).unwrap(), servers);
-    let redlock = over(&servers.0).build().unwrap();
+    let redlock = builder_for(&servers.0).build().unwrap();
     for lock in 0..3 {
         let runtime = Runtime::new().unwrap();
         runtime.block_on(async {
@@ -31,7 +31,7 @@ fn a_manager_outlives_the_runtime_of_its_first_use() {
 fn a_guard_is_still_renewed_after_the_first_runtime_of_its_manager_ends() {
     let (first, second) = (Runtime::new().unwrap(), Runtime::new().unwrap());
     let servers = second.block_on(RedisServer::fleet(1)).unwrap();
-    let redlock = over(&servers).build().unwrap();
+    let redlock = builder_for(&servers).build().unwrap();
     first.block_on(async {
         redlock
             .lock("first")
@@ -59,7 +59,7 @@ fn a_guard_stays_valid_while_its_caller_blocks() {
         .build()
         .unwrap();
     let servers = runtime.block_on(RedisServer::fleet(3)).unwrap();
-    let redlock = over(&servers).build().unwrap();
+    let redlock = builder_for(&servers).build().unwrap();
     let guard = runtime.block_on(async {
         let guard = redlock.lock("job").ttl(2 * SECOND).await.unwrap();
         work_for(3 * SECOND, &guard);

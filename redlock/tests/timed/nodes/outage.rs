@@ -5,12 +5,12 @@ use std::time::Instant;
 use redlock::{Cause, LockError};
 use testkit::RedisServer;
 
-use crate::support::{SECOND, impatient, millis, over};
+use crate::support::{SECOND, builder_for, millis, with_default_timeout};
 
 #[tokio::test]
 async fn with_three_dead_nodes_of_five_try_lock_fails_fast_and_lists_each_node() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = with_default_timeout(&servers).await;
     for server in &servers[..3] {
         server.kill().await.unwrap();
     }
@@ -36,7 +36,7 @@ async fn with_three_dead_nodes_of_five_try_lock_fails_fast_and_lists_each_node()
 #[tokio::test]
 async fn with_three_hung_nodes_of_five_try_lock_fails_fast_with_timeouts() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = with_default_timeout(&servers).await;
     for server in &servers[..3] {
         server.pause().await.unwrap();
     }
@@ -58,7 +58,10 @@ async fn with_three_hung_nodes_of_five_try_lock_fails_fast_with_timeouts() {
 async fn the_first_lock_waits_for_a_quorum_only() {
     let servers = RedisServer::fleet(5).await.unwrap();
     servers[4].pause().await.unwrap();
-    let redlock = over(&servers).node_timeout(8 * SECOND).build().unwrap();
+    let redlock = builder_for(&servers)
+        .node_timeout(8 * SECOND)
+        .build()
+        .unwrap();
     let asked = Instant::now();
     let guard = redlock.lock("order:42").await.unwrap();
     let waited = asked.elapsed();

@@ -2,12 +2,12 @@
 
 use testkit::RedisServer;
 
-use crate::support::{command, commands_run, millis, over, renewed};
+use crate::support::{builder_for, command, commands_run, millis, renewed};
 
 #[tokio::test]
 async fn a_node_that_pauses_writes_gets_at_most_two_spare_connections_at_a_time() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = over(&servers).build().unwrap();
+    let redlock = builder_for(&servers).build().unwrap();
     let guard = redlock.lock("job").await.unwrap();
     command(&servers[0], &["CLIENT", "PAUSE", "60000", "WRITE"]).await;
     guard.renew_fast();

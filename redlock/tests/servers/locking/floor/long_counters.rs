@@ -8,11 +8,12 @@ use testkit::{PATIENCE, RedisCluster, RedisServer, eventually};
 use super::TTL;
 use crate::support::cli::{assert_status, json, output, script, stdout};
 use crate::support::counters::{
-    FLOOR, HOUR, assert_long, assert_short, counter_life, time_of_day, token_of,
+    FLOOR, HOUR, assert_long_counter_ttl, assert_short_counter_ttl, counter_life, time_of_day,
+    token_of,
 };
 use crate::support::managed::sharded_database;
-use crate::support::users::{against, rules_of_the_guide, user};
-use crate::support::{command, commands_run, over, unguarded};
+use crate::support::users::{rules_of_the_guide, run_with_url, user};
+use crate::support::{builder_for, command, commands_run, unguarded};
 
 /// A key rule that allows locks, their counters and `redlock:max_ttl`, but not the floor.
 const NARROW: &str = "~app:* ~redlock:fence:{* ~redlock:max_ttl";
@@ -38,7 +39,7 @@ async fn the_documented_acl_user_gets_short_lived_counters_with_either_key_patte
         let server = RedisServer::start().await.unwrap();
         let redlock = manager(&user_with_keys(&server, keys).await);
         token_of(&redlock, "job").await;
-        assert_short(&server, "app:job", TTL).await;
+        assert_short_counter_ttl(&server, "app:job", TTL).await;
         assert_eq!(note_of(&redlock).await, "", "{keys}");
     }
 }
@@ -48,7 +49,7 @@ async fn a_user_denied_the_token_floor_key_gets_long_lived_counters_and_a_note()
     let server = RedisServer::start().await.unwrap();
     let redlock = manager(&user_with_keys(&server, NARROW).await);
     token_of(&redlock, "job").await;
-    assert_long(&server, "app:job").await;
+    assert_long_counter_ttl(&server, "app:job").await;
     let note = note_of(&redlock).await;
     assert!(note.contains("allow `~redlock:*`"), "{note}");
 }
@@ -62,7 +63,7 @@ async fn locks_work_while_the_token_floor_key_is_denied_and_use_it_again_afterwa
     narrowing.extend(NARROW.split(' '));
     command(&server, &narrowing).await;
     guard.extend(TTL).await.unwrap();
-    assert_long(&server, "app:held").await;
+    assert_long_counter_ttl(&server, "app:held").await;
     drop(redlock.try_lock("new").await.unwrap());
 
     command(&server, &["ACL", "SETUSER", "locks", "allkeys"]).await;
@@ -80,7 +81,7 @@ async fn counters_become_short_lived_once_a_denied_evalsha_is_allowed() {
     redlock.try_lock("job").await.unwrap_err();
     command(&server, &["ACL", "SETUSER", "locks", "+evalsha"]).await;
     token_of(&redlock, "job").await;
-    assert_short(&server, "app:job", TTL).await;
+    assert_short_counter_ttl(&server, "app:job", TTL).await;
 }
 
 #[tokio::test]
@@ -108,7 +109,7 @@ async fn a_user_denied_info_gets_long_lived_counters_and_tokens_above_the_floor(
     command(&server, &["SET", FLOOR, &format!("{ahead} {ahead}")]).await;
     let redlock = manager(&user(&server, &["~*", "&*", "+@all", "-info"]).await);
     assert_eq!(token_of(&redlock, "job").await, ahead + 1);
-    assert_long(&server, "app:job").await;
+    assert_long_counter_ttl(&server, "app:job").await;
     let note = note_of(&redlock).await;
     assert!(note.contains("cannot read the server's clock"), "{note}");
 }
@@ -125,7 +126,7 @@ async fn sharded_servers_keep_long_lived_counters_and_get_a_preflight_note() {
     ] {
         let redlock = manager(&url);
         token_of(&redlock, "job").await;
-        assert_long(server, "app:job").await;
+        assert_long_counter_ttl(server, "app:job").await;
         assert_eq!(server.keys(FLOOR).await, [""; 0]);
         let note = note_of(&redlock).await;
         assert!(note.contains("hash slots"), "{url}: {note}");
@@ -136,7 +137,7 @@ async fn sharded_servers_keep_long_lived_counters_and_get_a_preflight_note() {
 async fn the_preflight_note_on_long_lived_counters_names_the_fix_and_passes_strict() {
     let servers = [RedisCluster::single_shard().await.unwrap()];
     let url = servers[0].url();
-    let strict = against(&url, &["preflight", "--strict"]).await;
+    let strict = run_with_url(&url, &["preflight", "--strict"]).await;
     assert_status(&strict, 0);
     let said = stdout(&strict);
     assert!(
@@ -145,7 +146,7 @@ async fn the_preflight_note_on_long_lived_counters_names_the_fix_and_passes_stri
     );
     let object = json(&servers, &["preflight"], 0).await;
     assert!(object["nodes"][0]["long_counters"].is_string(), "{object}");
-    let remedied = against(&url, &["preflight", "--remember-tokens", "10m"]).await;
+    let remedied = run_with_url(&url, &["preflight", "--remember-tokens", "10m"]).await;
     assert_eq!(stdout(&remedied), "the only node votes\n");
 }
 
@@ -157,11 +158,14 @@ async fn run_and_remember_tokens_use_long_lived_counters_and_tokens_above_the_fl
     command(&servers[0], &["SET", FLOOR, &stored]).await;
     let run = output(script(&servers, &[], "echo $REDLOCK_FENCE")).await;
     assert_eq!(stdout(&run), format!("{}\n", ahead + 1));
-    assert_long(&servers[0], "job").await;
+    assert_long_counter_ttl(&servers[0], "job").await;
 
-    let redlock = over(&servers).remember_tokens(24 * HOUR).build().unwrap();
+    let redlock = builder_for(&servers)
+        .remember_tokens(24 * HOUR)
+        .build()
+        .unwrap();
     assert_eq!(token_of(&redlock, "other").await, ahead + 1);
-    assert_long(&servers[0], "other").await;
+    assert_long_counter_ttl(&servers[0], "other").await;
     assert_eq!(
         command(&servers[0], &["GET", FLOOR]).await,
         (&*stored).into()

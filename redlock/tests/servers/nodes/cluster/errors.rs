@@ -6,7 +6,7 @@ use testkit::{RedisBuilder, RedisCluster, RedisServer, eventually};
 
 use crate::support::cli::{assert_status, stderr};
 use crate::support::tls::Certificate;
-use crate::support::users::against;
+use crate::support::users::run_with_url;
 use crate::support::{command, is_redis_6, unguarded};
 
 #[tokio::test]
@@ -36,7 +36,7 @@ async fn a_shard_at_maxclients_is_a_temporary_error_for_a_url_with_a_password() 
 
 async fn assert_advises_host_names(url: &str, options: &[&str]) {
     let run = [&["run", "b", "--wait", "0"], options, &["--", "true"]].concat();
-    let output = against(url, &run).await;
+    let output = run_with_url(url, &run).await;
     assert_status(&output, 69);
     let said = stderr(&output);
     assert!(said.contains("cluster-announce-hostname"), "{said}");

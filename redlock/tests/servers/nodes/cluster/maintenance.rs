@@ -7,7 +7,7 @@ use testkit::{Mode, Port, Proxy, RedisCluster, RedisServer, eventually};
 
 use super::{NAMES, manager};
 use crate::support::cli::{assert_status, stderr, stdout};
-use crate::support::users::against;
+use crate::support::users::run_with_url;
 use crate::support::{SECOND, command, renewed, unguarded};
 
 /// Gives the slot of `c` to the last shard, and removes its shard as `redis-cli --cluster del-node`
@@ -76,13 +76,13 @@ async fn a_frozen_cluster_host_fails_only_the_locks_for_which_it_is_the_primary(
     let run = |name| ["run", name, "--wait", "0", "--", "true"];
     replica.pause().await.unwrap();
     for name in NAMES {
-        assert_status(&against(&url, &run(name)).await, 0);
+        assert_status(&run_with_url(&url, &run(name)).await, 0);
     }
     let frozen = &cluster.shards()[0];
     frozen.pause().await.unwrap();
     for name in &NAMES[1..] {
-        assert_status(&against(&url, &run(name)).await, 0);
-        assert_status(&against(&url, &["inspect", name]).await, 0);
+        assert_status(&run_with_url(&url, &run(name)).await, 0);
+        assert_status(&run_with_url(&url, &["inspect", name]).await, 0);
     }
     let brief = [
         "run",
@@ -94,11 +94,11 @@ async fn a_frozen_cluster_host_fails_only_the_locks_for_which_it_is_the_primary(
         "--",
         "true",
     ];
-    let failed = against(&url, &brief).await;
+    let failed = run_with_url(&url, &brief).await;
     assert_status(&failed, 69);
     let primary = format!("primary {}", frozen.url());
     assert!(stderr(&failed).contains(&primary), "{failed:?}");
-    let preflight = against(&url, &["preflight", "--node-timeout", "2s"]).await;
+    let preflight = run_with_url(&url, &["preflight", "--node-timeout", "2s"]).await;
     assert_status(&preflight, 0);
     assert!(stdout(&preflight).contains(&primary), "{preflight:?}");
 }
@@ -147,7 +147,7 @@ async fn run_and_preflight_name_an_announced_address_that_cannot_be_reached() {
                 "true",
             ],
         ] {
-            let output = against(&url, args).await;
+            let output = run_with_url(&url, args).await;
             assert_status(&output, 69);
             let said = stdout(&output) + &stderr(&output);
             assert!(said.contains(&address.to_string()), "{said}");

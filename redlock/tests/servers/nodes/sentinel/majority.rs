@@ -15,7 +15,7 @@ use crate::support::cli::{assert_status, stderr, stdout};
 use crate::support::sentinels::{
     guarded, is_quarantined, point, three_sentinels_of, url_at, url_of,
 };
-use crate::support::users::against;
+use crate::support::users::run_with_url;
 use crate::support::{SECOND, command, millis, renewed, scripts_run, unguarded};
 
 async fn two_servers() -> [RedisServer; 2] {
@@ -216,13 +216,13 @@ async fn run_and_preflight_warn_of_a_url_that_lacks_some_sentinels() {
     let sentinels = three_sentinels_of(&primary).await;
     eventually(async || sentinels[0].count("SENTINELS").await == 2).await;
     for args in [&["run", "job", "--", "true"][..], &["preflight"]] {
-        let output = against(&sentinels[0].service_url(), args).await;
+        let output = run_with_url(&sentinels[0].service_url(), args).await;
         assert_status(&output, 0);
         let said = stdout(&output) + &stderr(&output);
         assert!(said.contains("Kubernetes Service, counts as one"), "{said}");
         assert!(said.contains("gone, run SENTINEL RESET"), "{said}");
 
-        let output = against(&url_of(&sentinels[..2]), args).await;
+        let output = run_with_url(&url_of(&sentinels[..2]), args).await;
         assert_status(&output, 0);
         let said = stdout(&output) + &stderr(&output);
         assert!(said.contains("only 2 of the 3 Sentinels"), "{said}");
@@ -238,7 +238,7 @@ async fn preflight_notes_sentinels_that_fail_over_within_four_seconds() {
         for sentinel in &sentinels {
             sentinel.command(&setting).await.unwrap();
         }
-        let said = stdout(&against(&url_of(&sentinels), &["preflight"]).await);
+        let said = stdout(&run_with_url(&url_of(&sentinels), &["preflight"]).await);
         let is_note = |line: &str| line.starts_with("note: ") && line.contains("down-after");
         assert_eq!(said.lines().any(is_note), is_short, "{said}");
     }

@@ -6,7 +6,7 @@ use testkit::{RedisServer, Sentinel, eventually};
 use crate::support::cli::{assert_status, stderr};
 use crate::support::sentinels::{three_sentinels_of, url_of};
 use crate::support::topologies::primary_and_replica;
-use crate::support::users::{against, rules_of_the_guide, user};
+use crate::support::users::{rules_of_the_guide, run_with_url, user};
 use crate::support::{LONG_TTL, command, lock_keys, logs, renewed, unguarded};
 
 const CUT_OFF: &str = "no replica follows it";
@@ -84,25 +84,25 @@ async fn without_a_sentinel_majority_run_executes_its_job_only_while_a_replica_f
     let sentinels = three_sentinels_of(&primary).await;
     let url = url_of(&sentinels);
     let run = ["run", "job", "--wait", "0", "--", "true"];
-    let said = stderr(&against(&url, &run).await);
+    let said = stderr(&run_with_url(&url, &run).await);
     assert_eq!(said.lines().count(), 1, "{said}");
     assert!(said.contains("the restart guard is off"), "{said}");
     sentinels[0].kill().await.unwrap();
     sentinels[1].pause().await.unwrap();
-    let output = against(&url, &run).await;
+    let output = run_with_url(&url, &run).await;
     assert_status(&output, 0);
     let said = stderr(&output);
     assert!(said.contains("no majority of the Sentinels"), "{said}");
 
     replica.kill().await.unwrap();
-    let output = against(&url, &run).await;
+    let output = run_with_url(&url, &run).await;
     assert_status(&output, 69);
     let said = stderr(&output);
     for words in ["no majority", CUT_OFF, "list only the surviving Sentinel"] {
         assert!(said.contains(words), "{said}");
     }
-    assert_status(&against(&url, &["preflight"]).await, 69);
-    assert_status(&against(&sentinels[2].service_url(), &run).await, 0);
+    assert_status(&run_with_url(&url, &["preflight"]).await, 69);
+    assert_status(&run_with_url(&sentinels[2].service_url(), &run).await, 0);
 }
 
 #[tokio::test]

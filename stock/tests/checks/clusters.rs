@@ -46,7 +46,7 @@ async fn the_sale_goes_on(kind: Kind, faults: &[Fault]) -> Cluster {
             Fault::Killed => server.restart().await.unwrap(),
             Fault::Frozen => server.resume().await.unwrap(),
         }
-        cluster.take_back(failed).await;
+        cluster.rejoin(failed).await;
         if kind == Kind::Galera {
             writer = 0;
             until_unused(&cluster.servers[1]).await;

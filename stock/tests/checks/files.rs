@@ -55,15 +55,15 @@ pub(crate) async fn a_stock_take_during_a_sale(shop: &Shop, lag: Duration) {
         1,
         "0 created, 2 reset, 0 unchanged, 1 without a quantity, 3 refused",
     )
-    .complains(
+    .has_error(
         "refused: line 2, column `stock`, value `10`: `SHIPPED`",
         "a stock of 8",
     )
-    .complains(
+    .has_error(
         "refused: line 3, column `stock`, value `10`: `ALIKE`",
         "a stock of 8",
     )
-    .complains(
+    .has_error(
         "refused: line 5, column `counted`, value `1`: `SHORT`",
         "2 reserved",
     );
@@ -88,11 +88,11 @@ pub(crate) async fn an_old_sheet_does_not_raise_shipped_records_silently(shop: &
     let sheet = format!("{sheet}NEW,7\n");
     let said = shop.import(&sheet, &[]).await;
     said.is(0, "1 to create, 4 to reset, 0 unchanged")
-        .complains(
+        .has_error(
             "warning: line 2",
             "`POSTER` in warehouse 0 from 0, and units were shipped",
         )
-        .complains("warning: line 3", "--create-only")
+        .has_error("warning: line 3", "--create-only")
         .has_messages(2);
     let said = shop.apply_with(&sheet, &["--create-only"]).await;
     said.is(0, "1 created, 0 reset, 0 unchanged, 4 left alone")
@@ -110,7 +110,7 @@ pub(crate) async fn an_old_sheet_does_not_raise_shipped_records_silently(shop: &
         .is_clean();
     shop.apply(&sheet)
         .await
-        .complains("warning: line 3", "`MUG`")
+        .has_error("warning: line 3", "`MUG`")
         .has_messages(1);
 }
 

@@ -5,7 +5,7 @@ use stock::request::{Change, OrderId, Request};
 use stock::store::PageSize;
 use stock::{Inventory, NewRecord, RecordName, Selection};
 
-use crate::support::records::{explained, lock, quantity};
+use crate::support::records::{lock, quantity, reconciled_audit};
 
 /// No double has one of these ids, so any rounding shows.
 pub(crate) async fn the_largest_ids_stay_exact(inventory: &Inventory) {
@@ -66,7 +66,7 @@ pub(crate) async fn the_largest_ids_stay_exact(inventory: &Inventory) {
             [key]
         );
     }
-    explained(inventory.instance().store(), key).await;
+    reconciled_audit(inventory.instance().store(), key).await;
 }
 
 /// Several lines name one record, and only their order says which of them is refused.

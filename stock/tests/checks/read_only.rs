@@ -62,7 +62,7 @@ async fn prepare(backend: &Backend) {
         "INSERT INTO stock_feed (name, numbers) VALUES ('head', '100')",
         "CREATE DATABASE unused",
     ] {
-        backend.by_hand(sql).await;
+        backend.run_sql(sql).await;
     }
 }
 
@@ -150,7 +150,7 @@ async fn nothing_is_written(server: SqlServer, make_read_only: &str) {
         ("STOCK_RETENTION", "90d"),
     ];
     prepare(&backend).await;
-    backend.by_hand(make_read_only).await;
+    backend.run_sql(make_read_only).await;
     let before = binary_log(&backend).await;
 
     let service = Service::start(&settings).await;

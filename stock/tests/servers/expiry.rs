@@ -13,9 +13,9 @@ use stock::request::{Change, OrderId};
 use testkit::{RedisServer, eventually};
 
 use crate::support::backends::{Backend, migrated, sim_locks};
-use crate::support::expiry::{expired, hold, over};
+use crate::support::expiry::{expired, fast_expiry, hold};
 use crate::support::program::Service;
-use crate::support::records::{explained, make, quantity};
+use crate::support::records::{make, quantity, reconciled_audit};
 
 /// A named lock in the database decides which instance has the turn. It is free when the instance
 /// ends.
@@ -23,7 +23,7 @@ use crate::support::records::{explained, make, quantity};
 async fn only_one_instance_at_a_time_runs_the_hold_expiry() {
     let backend = Backend::mariadb().await;
     let other = migrated(&backend.url).await;
-    let expiry = over(backend.row_lock());
+    let expiry = fast_expiry(backend.row_lock());
     for ends in [true, false] {
         let turn = other.expiry_lock().await.unwrap().expect("it is free");
         assert_eq!(expiry.pass().await.unwrap(), None);
@@ -81,7 +81,10 @@ async fn two_services_take_turns(backend: &Backend, settings: &[(&str, &str)]) {
     assert_eq!(
         (
             ended().await,
-            explained(backend.store.as_ref(), key).await.log.entries
+            reconciled_audit(backend.store.as_ref(), key)
+                .await
+                .log
+                .entries
         ),
         (20.0, 40)
     );
@@ -140,7 +143,7 @@ async fn last_moments(backend: &Backend, repository: Arc<dyn StockRepository>) {
     let key = make(repository.as_ref(), 1_000).await;
     let tasks: Vec<_> = (0..2)
         .map(|_| {
-            let expiry = over(repository.clone());
+            let expiry = fast_expiry(repository.clone());
             tokio::spawn(async move { match expiry.run().await {} })
         })
         .collect();
@@ -174,7 +177,10 @@ async fn last_moments(backend: &Backend, repository: Arc<dyn StockRepository>) {
     // Unpaid units are available again.
     eventually(|| async { repository.get(key).await.unwrap().levels.locked() == 0 }).await;
     tasks.iter().for_each(tokio::task::JoinHandle::abort);
-    let levels = explained(backend.store.as_ref(), key).await.record.levels;
+    let levels = reconciled_audit(backend.store.as_ref(), key)
+        .await
+        .record
+        .levels;
     assert_eq!(
         (levels.available(), levels.reserved()),
         (1_000 - 2 * paid, 2 * paid)

@@ -74,7 +74,7 @@ async fn clearing_the_cache_forgets_the_skus_of_a_restored_database() {
     assert_eq!(variant().await, 1);
 
     backend
-        .by_hand("UPDATE stock_skus SET variant_id = 2")
+        .run_sql("UPDATE stock_skus SET variant_id = 2")
         .await;
     assert_eq!(variant().await, 1, "the binding is cached");
     cache::clear(&address(&redis)).await.unwrap();
@@ -94,15 +94,15 @@ async fn listing_records_or_holds_reads_only_about_one_page_of_rows() {
     }
     let holds = "INSERT INTO stock_holds (order_id, stock_id, variant_id, warehouse_id, locked, reserved, state)
         SELECT seq, 1, 0, 0, seq = 1, 0, IF(seq = 1, 'open', 'closed') FROM seq_1_to_3000";
-    backend.by_hand(holds).await;
+    backend.run_sql(holds).await;
     // The feed reads the log entries of the new records in the background, and those rows would
     // count too.
     let caught_up = "SELECT 1 FROM stock_feed
         WHERE name = 'head' AND SUBSTRING_INDEX(numbers, ',', 1) = (SELECT MAX(id) FROM product_stock_logs)";
-    eventually(async || !backend.by_hand(caught_up).await.is_empty()).await;
+    eventually(async || !backend.run_sql(caught_up).await.is_empty()).await;
     let rows_read = async || {
         let status = "SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'ROWS_READ'";
-        backend.by_hand(status).await[0].unwrap()
+        backend.run_sql(status).await[0].unwrap()
     };
 
     let (before, size) = (rows_read().await, PageSize::clamped(10));
@@ -146,7 +146,7 @@ async fn a_sku_retired_by_a_concurrent_rename_is_not_given_to_another_variant() 
     let commit = async {
         let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE db = DATABASE()
             AND (info LIKE 'INSERT INTO stock_skus%' OR info LIKE 'UPDATE stock_skus%')";
-        let both_wait = async || backend.by_hand(waiting).await == [Some(2)];
+        let both_wait = async || backend.run_sql(waiting).await == [Some(2)];
         testkit::eventually(both_wait).await;
         rival.execute("COMMIT").await.unwrap();
     };

@@ -250,14 +250,14 @@ impl Day {
         let past = format!("2020-01-01 00:{minutes:02}:{seconds:02}.000");
         let timed = format!("WHERE {condition} AND expires_at IS NOT NULL");
         self.backend
-            .by_hand(&format!(
+            .run_sql(&format!(
                 "UPDATE stock_holds SET expires_at = '{past}' {timed}"
             ))
             .await;
         let expiry = HoldExpiry::new(self.backend.row_lock());
         while !self
             .backend
-            .by_hand(&format!("SELECT id FROM stock_holds {timed}"))
+            .run_sql(&format!("SELECT id FROM stock_holds {timed}"))
             .await
             .is_empty()
         {
@@ -304,7 +304,7 @@ impl Day {
         }
         let locked = self
             .backend
-            .by_hand("SELECT SUM(locked_stock) FROM product_stocks");
+            .run_sql("SELECT SUM(locked_stock) FROM product_stocks");
         assert_eq!(locked.await, [Some(0)]);
     }
 }

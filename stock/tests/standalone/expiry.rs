@@ -13,8 +13,8 @@ use stock::store::PageSize;
 use testkit::{PATIENCE, eventually};
 
 use crate::support::backends::{Backend, sim_locks};
-use crate::support::expiry::{expired, hold, over};
-use crate::support::records::{self, explained, fresh_order, lock, make, quantity, seconds};
+use crate::support::expiry::{expired, fast_expiry, hold};
+use crate::support::records::{self, fresh_order, lock, make, quantity, reconciled_audit, seconds};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_expiry_pass_unlocks_all_pages_of_expired_holds_and_keeps_the_others() {
@@ -36,7 +36,7 @@ async fn page_by_page(backend: &Backend, repository: Arc<dyn StockRepository>) {
         .expires_in(seconds(600));
     repository.change(stays).await.unwrap();
     expired(backend, 8).await;
-    let expiry = over(repository);
+    let expiry = fast_expiry(repository);
     assert_eq!(
         expiry.pass().await.unwrap(),
         Some(ExpiryReport {
@@ -46,7 +46,7 @@ async fn page_by_page(backend: &Backend, repository: Arc<dyn StockRepository>) {
         })
     );
     assert_eq!(expiry.pass().await.unwrap(), Some(ExpiryReport::default()));
-    let audit = explained(backend.store.as_ref(), key).await;
+    let audit = reconciled_audit(backend.store.as_ref(), key).await;
     assert_eq!(
         (
             audit.record.levels.available(),
@@ -77,7 +77,7 @@ async fn a_stale_list_of_expired_holds_unlocks_no_hold_that_has_changed_since() 
         .order(prolonged)
         .expires_in(seconds(600));
     repository.change(more).await.unwrap();
-    over(repository.clone()).pass().await.unwrap();
+    fast_expiry(repository.clone()).pass().await.unwrap();
 
     let before = repository.get(key).await.unwrap();
     for hold in &list {
@@ -111,7 +111,7 @@ async fn an_instance_prunes_old_log_entries_in_the_background() {
     let ids = [id];
     eventually(async || backend.store.find_requests(&ids).await.unwrap().is_empty()).await;
     assert_eq!(
-        records::explained(backend.store.as_ref(), key)
+        records::reconciled_audit(backend.store.as_ref(), key)
             .await
             .pruned_version,
         1

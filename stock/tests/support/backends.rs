@@ -54,7 +54,7 @@ impl Backend {
     }
 
     /// Runs a statement without the store. Returns the first column of its rows.
-    pub(crate) async fn by_hand(&self, sql: &str) -> Vec<Option<i64>> {
+    pub(crate) async fn run_sql(&self, sql: &str) -> Vec<Option<i64>> {
         let Place::Server(database) = &self.place else {
             let mut connection = SqliteConnection::connect(&self.url).await.unwrap();
             let rows = sqlx::query(AssertSqlSafe(sql))
@@ -75,7 +75,7 @@ impl Backend {
             "UPDATE product_stocks SET fence = {fence} WHERE variant_id = {}",
             key.variant_id
         );
-        self.by_hand(&sql).await;
+        self.run_sql(&sql).await;
     }
 
     /// Both repositories that write to the database.

@@ -88,7 +88,7 @@ impl Browser {
     }
 
     /// Waits until this expression is true on the page, for `within` at most.
-    pub(crate) async fn becomes(&self, within: Duration, expression: &str) {
+    pub(crate) async fn until_true(&self, within: Duration, expression: &str) {
         let script = format!("return Boolean({expression})");
         let is_so = async || self.run(&script).await == Value::Bool(true);
         let waited = tokio::time::timeout(within, async {
@@ -99,12 +99,12 @@ impl Browser {
         assert!(
             waited.await.is_ok(),
             "not within {within:?}: {expression}\nthe console has: {:#?}",
-            self.complaints().await
+            self.console_problems().await
         );
     }
 
     /// Errors and warnings on the console.
-    pub(crate) async fn complaints(&self) -> Vec<String> {
+    pub(crate) async fn console_problems(&self) -> Vec<String> {
         let log = self.page.issue_cmd(ConsoleLog).await.unwrap();
         let entries = log.as_array().cloned().unwrap_or_default();
         let is_bad = |entry: &&Value| entry["level"] == "SEVERE" || entry["level"] == "WARNING";
@@ -116,7 +116,7 @@ impl Browser {
     }
 
     /// Saves a screenshot.
-    pub(crate) async fn picture(&self, name: &str) {
+    pub(crate) async fn save_screenshot(&self, name: &str) {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("control-room");
         std::fs::create_dir_all(&folder).unwrap();
         std::fs::write(

@@ -148,7 +148,7 @@ impl Instance {
 
     /// Waits until records are kept for longer than half a second. Without messages from other
     /// instances, they are not.
-    pub(crate) async fn hears(&self) {
+    pub(crate) async fn until_subscribed(&self) {
         let key = make(&self.cached, 1).await;
         let blind = Settings::default().blind;
         eventually(|| async {

@@ -93,7 +93,7 @@ impl Cluster {
         run(server, &recipe(start)).await;
         let online = "SELECT 1 FROM performance_schema.replication_group_members
             WHERE MEMBER_ID = @@server_uuid AND MEMBER_STATE = 'ONLINE'";
-        eventually_within(ELECTION, async || finds(server, online).await).await;
+        eventually_within(ELECTION, async || returns_rows(server, online).await).await;
     }
 
     async fn pair() -> Self {
@@ -120,7 +120,7 @@ impl Cluster {
             let replica = &self.servers[1 - failed];
             run(replica, &recipe("-- failover, step 1")).await;
             let is_applied = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE '%has read all relay log%'";
-            eventually_within(ELECTION, async || finds(replica, is_applied).await).await;
+            eventually_within(ELECTION, async || returns_rows(replica, is_applied).await).await;
             run(replica, &recipe("-- failover, step 2")).await;
         }
         let began = Instant::now();
@@ -135,7 +135,7 @@ impl Cluster {
 
     /// Lets a server that runs again take part. The former primary of a pair is made writable,
     /// which is a mistake.
-    pub(crate) async fn take_back(&self, returned: usize) {
+    pub(crate) async fn rejoin(&self, returned: usize) {
         let server = &self.servers[returned];
         match self.kind {
             Kind::Galera => eventually_within(ELECTION, async || commits(server).await).await,
@@ -177,7 +177,7 @@ pub(crate) async fn run(server: &SqlServer, sql: &str) {
     done.unwrap_or_else(|error| panic!("{sql}: {error}"));
 }
 
-pub(crate) async fn finds(server: &SqlServer, sql: &str) -> bool {
+pub(crate) async fn returns_rows(server: &SqlServer, sql: &str) -> bool {
     tokio::time::sleep(PAUSE).await;
     let rows = server.query("", sql).await;
     rows.is_ok_and(|rows| !rows.is_empty())

@@ -18,7 +18,7 @@ pub(crate) async fn demo(args: &[&str], variables: &[(&str, &str)]) -> Output {
 
 /// A row of the table.
 #[derive(Debug)]
-pub(crate) struct Article {
+pub(crate) struct SaleItem {
     pub(crate) sku: String,
     pub(crate) stock: u64,
     pub(crate) sold: u64,
@@ -27,7 +27,7 @@ pub(crate) struct Article {
 }
 
 /// The rows of a sale: `Unprotected` or `Protected`.
-pub(crate) fn articles(output: &Output, sale: &str) -> Vec<Article> {
+pub(crate) fn sale_items(output: &Output, sale: &str) -> Vec<SaleItem> {
     let table = String::from_utf8_lossy(&output.stdout);
     let rows = table
         .lines()
@@ -35,7 +35,7 @@ pub(crate) fn articles(output: &Output, sale: &str) -> Vec<Article> {
     let article = |row: &str| {
         let cells: Vec<_> = row.split(['│', '┆']).map(str::trim).collect();
         let number = |index: usize| cells[index].parse().unwrap();
-        Article {
+        SaleItem {
             sku: cells[2].to_owned(),
             stock: number(3),
             sold: number(4),
@@ -51,10 +51,10 @@ pub(crate) fn figure(output: &Output, name: &str) -> u64 {
     let report = String::from_utf8_lossy(&output.stdout);
     let number = |line: &str| line.trim().strip_prefix(name)?.trim().parse().ok();
     let found = report.lines().find_map(number);
-    found.unwrap_or_else(|| panic!("no {name} in {}", everything(output)))
+    found.unwrap_or_else(|| panic!("no {name} in {}", stdout_and_stderr(output)))
 }
 
-pub(crate) fn everything(output: &Output) -> String {
+pub(crate) fn stdout_and_stderr(output: &Output) -> String {
     let (out, err) = (&output.stdout, &output.stderr);
     format!(
         "{}\n{}",
@@ -66,9 +66,9 @@ pub(crate) fn everything(output: &Output) -> String {
 pub(crate) fn assert_says(output: &Output, parts: &[&str]) {
     for part in parts {
         assert!(
-            everything(output).contains(part),
+            stdout_and_stderr(output).contains(part),
             "{} lacks {part}",
-            everything(output)
+            stdout_and_stderr(output)
         );
     }
 }
@@ -76,7 +76,7 @@ pub(crate) fn assert_says(output: &Output, parts: &[&str]) {
 /// Only the unprotected sale may oversell, all articles have the same stock, and their figures add
 /// up.
 pub(crate) fn assert_only_the_first_oversold(output: &Output) {
-    let all = everything(output);
+    let all = stdout_and_stderr(output);
     assert_eq!(output.status.code(), Some(0), "{all}");
     assert_says(
         output,
@@ -85,8 +85,8 @@ pub(crate) fn assert_only_the_first_oversold(output: &Output) {
             "The database agrees.",
         ],
     );
-    let first = articles(output, "Unprotected").remove(0);
-    let others = articles(output, "Protected");
+    let first = sale_items(output, "Unprotected").remove(0);
+    let others = sale_items(output, "Protected");
     assert!(first.oversold > 0, "{all}");
     assert!(others[0].sold > 0, "{all}");
     assert!(others.iter().all(|it| it.oversold == 0), "{all}");

@@ -39,7 +39,7 @@ pub(crate) async fn expired(backend: &Backend, count: usize) {
     .await;
 }
 
-pub(crate) fn over(repository: Arc<dyn StockRepository>) -> HoldExpiry {
+pub(crate) fn fast_expiry(repository: Arc<dyn StockRepository>) -> HoldExpiry {
     HoldExpiry {
         page: PageSize::clamped(3),
         every: Duration::from_millis(20),

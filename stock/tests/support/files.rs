@@ -50,7 +50,7 @@ impl Said {
 
     /// Checks that a line on standard error has this start and this cause.
     #[track_caller]
-    pub(crate) fn complains(&self, start: &str, cause: &str) -> &Self {
+    pub(crate) fn has_error(&self, start: &str, cause: &str) -> &Self {
         let is_it = |line: &str| line.starts_with(start) && line.contains(cause);
         assert!(
             self.errors.lines().any(is_it),

@@ -102,7 +102,7 @@ impl Followed {
     }
 
     /// A transaction that has made this many changes of record 1, and is not committed yet.
-    pub(crate) async fn under_way(&self, changes: u32) -> Transaction {
+    pub(crate) async fn uncommitted_changes(&self, changes: u32) -> Transaction {
         // With so long a lease, the server does not end the silent session.
         let patient = Access {
             lease: Duration::from_secs(600),

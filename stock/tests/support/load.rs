@@ -41,7 +41,7 @@ impl Load {
     }
 
     /// Waits until no request has failed for the time `quiet`, for `within` at most.
-    pub(crate) async fn until_well_for(&self, quiet: Duration, within: Duration) {
+    pub(crate) async fn until_no_failures_for(&self, quiet: Duration, within: Duration) {
         let since = Instant::now();
         let is_well = || {
             let tally = self.buyers.tally.lock().unwrap();

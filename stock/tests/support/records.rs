@@ -9,7 +9,7 @@ use stock::store::{self, Store};
 use stock::unit_of_work::Answer;
 
 /// Reads a record and its log, which must agree.
-pub(crate) async fn explained(store: &Store, key: StockKey) -> Audit {
+pub(crate) async fn reconciled_audit(store: &Store, key: StockKey) -> Audit {
     let audit = store::audit(store, key)
         .await
         .expect("read")

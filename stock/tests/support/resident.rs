@@ -55,18 +55,18 @@ pub(crate) fn hash(key: StockKey) -> String {
 }
 
 /// Blocks the sync tasks while it lives.
-pub(crate) struct KeptOut;
+pub(crate) struct SyncPause;
 
-impl Drop for KeptOut {
+impl Drop for SyncPause {
     fn drop(&mut self) {
         fail::remove("resident-kept-out");
     }
 }
 
 /// Keeps the sync tasks of this process from writing, when they are idle.
-pub(crate) async fn sync_kept_out(redis: &RedisServer) -> KeptOut {
+pub(crate) async fn pause_sync(redis: &RedisServer) -> SyncPause {
     let is_idle = async || matches!(redis.command(&["XLEN", ORDERS]).await, Ok(Reply::Int(0)));
     eventually(is_idle).await;
     fail::cfg("resident-kept-out", "return").unwrap();
-    KeptOut
+    SyncPause
 }

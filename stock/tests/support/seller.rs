@@ -94,7 +94,7 @@ impl Seller {
     }
 
     /// Waits until the process has been killed or paused at this point.
-    pub(crate) async fn meet(&self, moment: &str, fate: Fate) {
+    pub(crate) async fn interrupt_at(&self, moment: &str, fate: Fate) {
         self.child.say(&format!("{fate:?} {moment}")).await.unwrap();
         let within = Duration::from_secs(20);
         match fate {

@@ -122,7 +122,7 @@ pub(crate) struct Answer {
 impl Client {
     /// Waits until this many requests are in flight beside this one. Other requests would take one
     /// of the permits.
-    pub(crate) async fn until_under_way(&self, requests: usize) {
+    pub(crate) async fn until_in_flight(&self, requests: usize) {
         assert_own();
         let line = format!("stock_http_requests_in_flight {}", requests + 1);
         let is_there = |figures: &str| figures.lines().any(|found| found == line);

@@ -16,7 +16,10 @@ use stock::unit_of_work::Answer;
 pub(crate) struct Settled(pub(crate) Arc<Resident>);
 
 impl Settled {
-    pub(crate) async fn carry_out(&self, request: Request) -> Result<Answer, RepositoryError> {
+    pub(crate) async fn apply_and_settle(
+        &self,
+        request: Request,
+    ) -> Result<Answer, RepositoryError> {
         let Answer { replayed, .. } = self.0.apply(request.clone()).await?;
         self.0.settle(Duration::from_secs(30)).await?;
         let logged = self.0.apply(request).await?;
@@ -31,7 +34,7 @@ impl StockRepository for Settled {
     }
 
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(self.carry_out(request))
+        Box::pin(self.apply_and_settle(request))
     }
 
     fn get(&self, key: StockKey) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {

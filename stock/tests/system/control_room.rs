@@ -35,7 +35,7 @@ async fn the_control_room_fits_a_phone_switches_themes_and_works_by_keyboard() {
     let browser = Browser::open(PHONE.0, PHONE.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelectorAll('#records td').length === 96",
         )
@@ -68,13 +68,13 @@ async fn the_control_room_fits_a_phone_switches_themes_and_works_by_keyboard() {
             .await
             .unwrap();
         browser
-            .becomes(
+            .until_true(
                 PATIENCE,
                 &format!("document.documentElement.dataset.theme === '{theme}'"),
             )
             .await;
         grounds.push(browser.run(ground).await);
-        browser.picture(&format!("phone-{theme}")).await;
+        browser.save_screenshot(&format!("phone-{theme}")).await;
     }
     assert_ne!(grounds[0], grounds[1], "light and dark look alike");
 
@@ -85,7 +85,7 @@ async fn the_control_room_fits_a_phone_switches_themes_and_works_by_keyboard() {
     let nameless = "return [...document.querySelectorAll('button')].filter((button) => \
                     !(button.getAttribute('aria-label') || button.textContent.trim())).length";
     assert_eq!(browser.run(nameless).await, json!(0));
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_problems().await, Vec::<String>::new());
     browser.close().await;
 }
 
@@ -96,7 +96,7 @@ async fn the_control_room_asks_for_the_token_and_shows_when_the_service_is_down(
     browser.page.goto(&running.url("/")).await.unwrap();
     let log_in = async |token: &str| {
         browser
-            .becomes(
+            .until_true(
                 PATIENCE,
                 "document.activeElement === document.querySelector('#token')",
             )
@@ -112,22 +112,22 @@ async fn the_control_room_asks_for_the_token_and_shows_when_the_service_is_down(
     };
     log_in("something else").await;
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelector('#refused').textContent !== ''",
         )
         .await;
     log_in("open-sesame").await;
-    browser.becomes(PATIENCE, &node(5, "up")).await;
+    browser.until_true(PATIENCE, &node(5, "up")).await;
     assert!(running.service.close().await);
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelector('#link').classList.contains('gone')",
         )
         .await;
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelector('#room').classList.contains('stale')",
         )
@@ -162,7 +162,7 @@ async fn the_control_room_sorts_records_by_article() {
     browser.page.goto(&stub.url).await.unwrap();
     stub.say(&format!("event: room\ndata: {room}\n\n")).await;
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelectorAll('#records td').length === 16",
         )
@@ -193,14 +193,14 @@ async fn the_control_room_survives_malformed_events_disconnects_and_a_revoked_to
     browser.page.goto(&stub.url).await.unwrap();
     let says = async |text: &str| {
         browser
-            .becomes(
+            .until_true(
                 PATIENCE,
                 &format!("document.querySelector('#link').textContent === '{text}'"),
             )
             .await;
     };
     stub.say(&event("up")).await;
-    browser.becomes(PATIENCE, &node(2, "up")).await;
+    browser.until_true(PATIENCE, &node(2, "up")).await;
     says("live").await;
     for unreadable in [
         "data: {\"nodes\": [\n\n",
@@ -213,19 +213,19 @@ async fn the_control_room_survives_malformed_events_disconnects_and_a_revoked_to
         stub.say(&event("hung")).await;
         says("live").await;
         stub.say(&event("up")).await;
-        browser.becomes(PATIENCE, &node(2, "up")).await;
+        browser.until_true(PATIENCE, &node(2, "up")).await;
     }
     // Sends an event in pieces, as networks do.
     let whole = event("down");
     let (first, second) = whole.split_at(whole.len() / 2);
     stub.say(first).await;
     stub.say(second).await;
-    browser.becomes(PATIENCE, &node(2, "down")).await;
+    browser.until_true(PATIENCE, &node(2, "down")).await;
     // The stream ends, and the service is busy for a moment.
     stub.hang_up(503);
     says("busy, retrying").await;
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelector('#room').classList.contains('stale')",
         )
@@ -234,21 +234,21 @@ async fn the_control_room_survives_malformed_events_disconnects_and_a_revoked_to
     stub.say(&event("up")).await;
     says("live").await;
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "!document.querySelector('#room').classList.contains('stale')",
         )
         .await;
     stub.hang_up(401);
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.activeElement === document.querySelector('#token')",
         )
         .await;
     says("token needed").await;
     // The browser itself logs the answers 401 and 503. The page must log nothing else.
-    let complaints = browser.complaints().await;
+    let complaints = browser.console_problems().await;
     assert!(
         complaints
             .iter()
@@ -264,7 +264,7 @@ async fn swagger_ui_works_under_its_content_security_policy_and_fits_a_phone() {
     let browser = Browser::open(PHONE.0, PHONE.1).await;
     browser.page.goto(&running.url("/docs/")).await.unwrap();
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelectorAll('.opblock').length >= 10",
         )
@@ -276,12 +276,12 @@ async fn swagger_ui_works_under_its_content_security_policy_and_fits_a_phone() {
         )
         .await;
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelector('.responses-wrapper')?.textContent.includes('available_stock')",
         )
         .await;
-    browser.picture("docs").await;
+    browser.save_screenshot("docs").await;
     assert_eq!(
         browser
             .run("return document.documentElement.scrollWidth")
@@ -291,6 +291,6 @@ async fn swagger_ui_works_under_its_content_security_policy_and_fits_a_phone() {
     let others = "return performance.getEntriesByType('resource').map((entry) => entry.name)\
                   .filter((name) => !name.startsWith('data:') && new URL(name).origin !== location.origin)";
     assert_eq!(browser.run(others).await, json!([]));
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_problems().await, Vec::<String>::new());
     browser.close().await;
 }

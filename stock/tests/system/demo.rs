@@ -4,7 +4,9 @@ use std::process::Command;
 
 use testkit::{RedisServer, SqlServer};
 
-use crate::support::demo::{assert_only_the_first_oversold, assert_says, demo, everything, figure};
+use crate::support::demo::{
+    assert_only_the_first_oversold, assert_says, demo, figure, stdout_and_stderr,
+};
 use crate::support::program::STOCK;
 
 /// Freshly started lock nodes do not vote yet. The demo must say what it waits for.
@@ -30,7 +32,7 @@ async fn the_demo_waits_for_freshly_started_lock_nodes_and_reports_the_wait() {
         figure(&output, "retried requests"),
         0,
         "{}",
-        everything(&output)
+        stdout_and_stderr(&output)
     );
 }
 
@@ -42,7 +44,7 @@ fn the_demo_announces_the_sale_in_a_terminal_and_fits_80_columns() {
     script.args(["--quiet", "--return", "-c", &line, "/dev/null"]);
     let path = std::env::var_os("PATH").unwrap();
     let output = script.env_clear().env("PATH", path).output().unwrap();
-    assert!(output.status.success(), "{}", everything(&output));
+    assert!(output.status.success(), "{}", stdout_and_stderr(&output));
     assert_says(&output, &["about to start", "paid orders"]);
     let printed = String::from_utf8_lossy(&output.stdout).replace("\x1b[2K", "");
     for row in printed.split(['\r', '\n']) {

@@ -35,7 +35,7 @@ async fn ship_three_orders(backend: &Backend) {
                 "UPDATE stock_holds SET created_at = {time}, updated_at = {time} WHERE {is_new}"
             ),
         ] {
-            backend.by_hand(&update).await;
+            backend.run_sql(&update).await;
         }
     }
 }
@@ -78,17 +78,17 @@ async fn prune_with_clocks(of_instance: &str, of_database: &str) {
     let counts =
         "SELECT COUNT(*) FROM product_stock_logs UNION ALL SELECT COUNT(*) FROM stock_holds";
     let kept = if is_behind { [11, 3] } else { [7, 2] };
-    assert_eq!(backend.by_hand(counts).await, kept.map(Some));
+    assert_eq!(backend.run_sql(counts).await, kept.map(Some));
     deliver()
         .await
         .is(0, "0 created, 0 added to, 1 already booked");
-    by_date.complains("", "in the future");
+    by_date.has_error("", "in the future");
     let date_status = if of_database == "+365d" { 0 } else { 2 };
     assert_eq!([by_age.status, by_date.status], [0, date_status].map(Some));
     if of_instance == of_database {
         by_age.is_clean();
     } else {
-        by_age.complains("", CLOCKS_DIFFER).has_messages(1);
+        by_age.has_error("", CLOCKS_DIFFER).has_messages(1);
     }
 
     let long_ago = SystemTime::now() - Duration::from_secs(100 * 86_400);
@@ -97,7 +97,7 @@ async fn prune_with_clocks(of_instance: &str, of_database: &str) {
     // Retention has left the second order, so only the command can remove it.
     prune("88d").await;
     let kept = if is_behind { kept } else { [4, 1] };
-    assert_eq!(backend.by_hand(counts).await, kept.map(Some));
+    assert_eq!(backend.run_sql(counts).await, kept.map(Some));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -125,6 +125,6 @@ async fn a_command_without_the_shared_cache_is_warned_whichever_clock_is_wrong()
         let _service = instance.serve().await;
         let command = shop_with_clock(&backend, of_command, &[]);
         let said = command.apply("sku,quantity\nMUG,1\n").await;
-        said.complains("", "other instances use a shared cache");
+        said.has_error("", "other instances use a shared cache");
     }
 }

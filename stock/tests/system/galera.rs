@@ -30,7 +30,7 @@ async fn node() -> Backend {
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_on_galera_run_with_wsrep_sync_wait() {
     let backend = node().await;
-    backend.by_hand(TRIGGER).await;
+    backend.run_sql(TRIGGER).await;
     for repository in both(&backend.url).await {
         let key = records::make(repository.as_ref(), 1).await;
         repository.change(lock(key, 1)).await.unwrap();
@@ -43,7 +43,7 @@ async fn writes_on_galera_run_with_wsrep_sync_wait() {
 async fn on_galera_the_feed_cursor_keeps_a_gap_in_log_ids_until_the_gap_is_old() {
     let backend = node().await;
     let mut shop = Followed::open(backend).await;
-    shop.under_way(1).await.rollback().await;
+    shop.uncommitted_changes(1).await.rollback().await;
     shop.add(2).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1), (2, 2)]);
@@ -52,7 +52,7 @@ async fn on_galera_the_feed_cursor_keeps_a_gap_in_log_ids_until_the_gap_is_old()
     // back in time.
     let later =
         "UPDATE product_stock_logs SET created_at = created_at - INTERVAL 2 MINUTE WHERE id < 5";
-    shop.backend.by_hand(later).await;
+    shop.backend.run_sql(later).await;
     assert_eq!(shop.next().await, []);
     assert_eq!(shop.path, "/v1/changes?after=5");
 }
@@ -80,6 +80,6 @@ async fn baskets_on_three_galera_nodes_are_committed_atomically() {
     }
     let aborts = "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS
         WHERE VARIABLE_NAME = 'WSREP_LOCAL_BF_ABORTS'";
-    let aborts = backend.by_hand(aborts).await;
+    let aborts = backend.run_sql(aborts).await;
     assert!(aborts[0] > Some(0), "the nodes had no conflict");
 }

@@ -143,6 +143,6 @@ async fn no_order_is_lost_behind_nginx_during_a_rolling_restart_and_a_kill() {
         "SELECT stock - available_stock FROM product_stocks",
         "SELECT COUNT(*) FROM stock_holds WHERE locked = 0 AND reserved = 1",
     ] {
-        assert_eq!(backend.by_hand(count).await, [Some(paid)], "{count}");
+        assert_eq!(backend.run_sql(count).await, [Some(paid)], "{count}");
     }
 }

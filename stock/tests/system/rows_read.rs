@@ -89,7 +89,7 @@ async fn pruning_baskets(tables: &Tables) {
                 position = (id - 101) % {ENTRIES} % {lines}, created_at = '2020-01-01'
             ORDER BY id LIMIT {ENTRIES}"
         );
-        tables.backend.by_hand(&into_baskets).await;
+        tables.backend.run_sql(&into_baskets).await;
         let before = tables.meter().await;
         let (pruned, _) = tables.backend.store.prune(in_2021()).await.unwrap();
         let read = tables.meter().await - before;
@@ -119,7 +119,7 @@ async fn expiry(jobs: &mut Jobs) {
             SELECT 'due', id, id, 0, 1, 0, 'open', '2024-01-01 00:00:00.000' FROM product_stocks {records}"
         ),
     ] {
-        jobs.tables.backend.by_hand(&sql).await;
+        jobs.tables.backend.run_sql(&sql).await;
     }
     let pass = jobs.run("expiry", 2, expiry.pass()).await;
     assert_eq!(pass.unwrap().unwrap().expired, due);
@@ -280,7 +280,7 @@ async fn limits(jobs: &mut Jobs, client: &Client) {
 async fn till(jobs: &mut Jobs, client: &Client) {
     let closed = "INSERT INTO stock_holds (order_id, stock_id, variant_id, warehouse_id, locked, reserved, state)
         SELECT 'till', id, id, 0, 0, 0, 'closed' FROM product_stocks WHERE id BETWEEN 10001 AND 40000";
-    jobs.tables.backend.by_hand(closed).await;
+    jobs.tables.backend.run_sql(closed).await;
     jobs.tables.checkpoint().await;
     let lines = |quantity| json!({"lines": [{"variant_id": 90_000, "quantity": quantity}]});
     for (verb, body, status) in [

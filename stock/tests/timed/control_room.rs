@@ -35,10 +35,10 @@ async fn the_control_room_shows_record_levels_and_dead_or_hung_nodes_within_seco
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();
     for number in 1..=5 {
-        browser.becomes(PATIENCE, &node(number, "up")).await;
+        browser.until_true(PATIENCE, &node(number, "up")).await;
     }
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelectorAll('#records td').length === 8",
         )
@@ -75,24 +75,24 @@ async fn the_control_room_shows_record_levels_and_dead_or_hung_nodes_within_seco
 
     nodes[2].kill().await.unwrap();
     let killed = Instant::now();
-    browser.becomes(AT_ONCE, &node(3, "down")).await;
+    browser.until_true(AT_ONCE, &node(3, "down")).await;
     nodes[3].pause().await.unwrap();
-    browser.becomes(AT_ONCE, &node(4, "hung")).await;
+    browser.until_true(AT_ONCE, &node(4, "hung")).await;
     eprintln!("both were seen after {:?}", killed.elapsed());
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelector('#quorum').textContent.startsWith('3 of 5')",
         )
         .await;
-    browser.picture("desktop-two-nodes-away").await;
+    browser.save_screenshot("desktop-two-nodes-away").await;
     nodes[3].resume().await.unwrap();
-    browser.becomes(PATIENCE, &node(4, "up")).await;
+    browser.until_true(PATIENCE, &node(4, "up")).await;
 
     let others = "return performance.getEntriesByType('resource').map((entry) => entry.name)\
                   .filter((name) => new URL(name).origin !== location.origin)";
     assert_eq!(browser.run(others).await, json!([]));
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_problems().await, Vec::<String>::new());
     browser.close().await;
 }
 
@@ -101,7 +101,7 @@ async fn the_demo_pages_buttons_freeze_kill_and_restart_a_lock_node() {
     let running = Running::start(Mode::Demo, &[]).await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();
-    browser.becomes(PATIENCE, &node(2, "up")).await;
+    browser.until_true(PATIENCE, &node(2, "up")).await;
     let press = async |action: &str| {
         // Uses only the keyboard here, too.
         let find = format!(
@@ -119,17 +119,17 @@ async fn the_demo_pages_buttons_freeze_kill_and_restart_a_lock_node() {
     };
     for (action, state) in [("freeze", "hung"), ("unfreeze", "up"), ("kill", "down")] {
         press(action).await;
-        browser.becomes(AT_ONCE, &node(2, state)).await;
+        browser.until_true(AT_ONCE, &node(2, state)).await;
     }
-    browser.picture("demo-a-node-is-down").await;
+    browser.save_screenshot("demo-a-node-is-down").await;
     press("restart").await;
-    browser.becomes(PATIENCE, &node(2, "up")).await;
+    browser.until_true(PATIENCE, &node(2, "up")).await;
     assert_eq!(
         browser
             .run("return document.querySelector('#trouble').textContent")
             .await,
         ""
     );
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_problems().await, Vec::<String>::new());
     browser.close().await;
 }

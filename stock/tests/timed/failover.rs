@@ -88,7 +88,7 @@ async fn a_database_that_fails_over_behind_one_address_is_used_again_within_ten_
     let load = Load::start(instance.service.url()).await;
     load.until_answered(100).await;
     fail_over(&primary, &replica, &address).await;
-    load.until_well_for(2 * SECOND, 10 * SECOND).await;
+    load.until_no_failures_for(2 * SECOND, 10 * SECOND).await;
     load.end().await;
 }
 

@@ -11,7 +11,7 @@ use crate::support::buyers::{Buyer, Buyers, Wish};
 use crate::support::cluster::{self, ELECTION};
 use crate::support::consumer::{Consumer, Reading};
 use crate::support::program::Service;
-use crate::support::records::explained;
+use crate::support::records::reconciled_audit;
 
 const VARIANTS: [u64; 2] = [1, 2];
 const BUYERS_OF_AN_INSTANCE: usize = 3;
@@ -88,7 +88,7 @@ impl Sale {
         let received = self.consumer.end().await;
         assert_eq!(received.broken_connections, 0);
         for variant in VARIANTS {
-            let audit = explained(&store, StockKey::new(variant, 0).unwrap()).await;
+            let audit = reconciled_audit(&store, StockKey::new(variant, 0).unwrap()).await;
             assert_eq!(audit.record.levels.locked(), count);
             assert_eq!(audit.holds.locked, count);
             assert_eq!(received.versions(variant), Vec::from_iter(0..=count));

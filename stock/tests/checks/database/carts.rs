@@ -230,7 +230,7 @@ async fn the_library_replaces_carts_cancels_orders_and_reports_expired_lines(bac
         .unwrap();
     assert_eq!(
         backend
-            .by_hand("SELECT COUNT(*) FROM stock_customer_orders")
+            .run_sql("SELECT COUNT(*) FROM stock_customer_orders")
             .await,
         [Some(0)]
     );

@@ -103,7 +103,7 @@ async fn stock_check_reports_each_kind_of_inconsistency_with_its_sku(backend: &B
     let mut expected = Vec::new();
     for (variant, (statement, words)) in (1..).zip(DAMAGE) {
         backend
-            .by_hand(&format!("{statement} variant_id = {variant}"))
+            .run_sql(&format!("{statement} variant_id = {variant}"))
             .await;
         let sku = sku(variant);
         expected.push(format!("{sku} (variant {variant}) in warehouse 0: {words}"));
@@ -120,7 +120,7 @@ async fn stock_check_only_warns_about_a_variant_with_two_products(backend: &Back
     let elsewhere =
         "INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock)
         VALUES (1, 1, 5, 0, 0), (77, 2, 5, 0, 0)";
-    backend.by_hand(elsewhere).await;
+    backend.run_sql(elsewhere).await;
     let said = check(backend, 0).await;
     let warning = "warning: KÄSE-2 (variant 2) has the products 2 and 77";
     assert!(said.contains(warning) && !said.contains("KÄSE-1"), "{said}");
@@ -140,7 +140,7 @@ async fn stock_check_accepts_pruned_log_entries_but_reports_other_missing_ones(b
         check(backend, 0).await;
     }
     backend
-        .by_hand("UPDATE product_stocks SET version = 4")
+        .run_sql("UPDATE product_stocks SET version = 4")
         .await;
     let said = check(backend, 1).await;
     assert!(
@@ -155,7 +155,7 @@ async fn stock_check_fails_if_a_table_is_missing(backend: &Backend) {
         ("stock_skus", "a table is missing"),
         ("_sqlx_migrations", "no stock tables"),
     ] {
-        backend.by_hand(&format!("DROP TABLE {table}")).await;
+        backend.run_sql(&format!("DROP TABLE {table}")).await;
         let said = check(backend, 1).await;
         assert!(said.contains(words), "{said}");
     }
@@ -203,7 +203,7 @@ mod standalone {
         backend.store.prune(tomorrow()).await.unwrap();
         let edit = "PRAGMA ignore_check_constraints = ON; UPDATE product_stocks SET stock = 4;
             UPDATE product_stocks SET available_stock = -1 WHERE variant_id = 2";
-        backend.by_hand(edit).await;
+        backend.run_sql(edit).await;
         let said = check(&backend, 1).await;
         for available in [5, -1] {
             let words = format!(

@@ -19,7 +19,7 @@ const YEARS_AHEAD: u64 = 4_000_000_000_000_000;
 async fn tokens(backend: &Backend, key: StockKey) -> Vec<Option<i64>> {
     let sql = "SELECT fence FROM product_stock_logs WHERE variant_id = {} AND version > 0 ORDER BY version";
     backend
-        .by_hand(&sql.replace("{}", &key.variant_id.to_string()))
+        .run_sql(&sql.replace("{}", &key.variant_id.to_string()))
         .await
 }
 
@@ -83,7 +83,7 @@ async fn a_delayed_lease_holder_writes_nothing_under_its_stale_lease(backend: &B
         "{stored:?} was not written under a newer lease than {after:?}"
     );
     assert_growing(&tokens(backend, key).await);
-    records::explained(backend.store.as_ref(), key).await;
+    records::reconciled_audit(backend.store.as_ref(), key).await;
 }
 
 #[apply(on_every_database)]
@@ -185,12 +185,12 @@ async fn the_audit_detects_a_fencing_token_out_of_order(backend: &Backend) {
             .await
             .unwrap();
     }
-    records::explained(backend.store.as_ref(), key).await;
+    records::reconciled_audit(backend.store.as_ref(), key).await;
     let sql = format!(
         "UPDATE product_stock_logs SET fence = 1 WHERE variant_id = {} AND version = 3",
         key.variant_id
     );
-    backend.by_hand(&sql).await;
+    backend.run_sql(&sql).await;
     let audit = stock::store::audit(backend.store.as_ref(), key)
         .await
         .unwrap()

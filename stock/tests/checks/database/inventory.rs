@@ -13,7 +13,7 @@ use super::on_every_database;
 use crate::checks::inventory::{a_refusal_names_its_line, the_largest_ids_stay_exact};
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::inventory::open;
-use crate::support::records::{explained, lock, quantity};
+use crate::support::records::{lock, quantity, reconciled_audit};
 
 #[apply(on_every_database)]
 async fn with_row_locks_large_ids_stay_exact_and_errors_name_the_rejected_line(backend: &Backend) {
@@ -89,7 +89,10 @@ async fn bulk_creation_of_up_to_a_thousand_records_is_idempotent(backend: &Backe
         assert_eq!(record.product_id, record.key.variant_id);
     }
     let key = first[999].record.key;
-    assert_eq!(explained(&backend.store, key).await.log.next_version, 1);
+    assert_eq!(
+        reconciled_audit(&backend.store, key).await.log.next_version,
+        1
+    );
 
     let delivery = Change::new(key, Operation::Add, quantity(1));
     inventory.apply(Request::one(delivery)).await.unwrap();
@@ -136,7 +139,7 @@ async fn bulk_creation_with_one_rejected_line_creates_no_record(backend: &Backen
     }
     for table in ["stock_skus", "product_stocks", "product_stock_logs"] {
         let count = format!("SELECT COUNT(*) FROM {table}");
-        assert_eq!(backend.by_hand(&count).await, [Some(1)], "{table}");
+        assert_eq!(backend.run_sql(&count).await, [Some(1)], "{table}");
     }
 }
 
@@ -184,7 +187,7 @@ async fn concurrent_creations_of_the_same_sku_create_only_one_variant(backend: &
         .map(|created| (&created.sku, created.record.key));
     assert_eq!(bindings.collect::<HashSet<_>>().len(), 25);
     assert_eq!(created.iter().filter(|created| created.is_new).count(), 25);
-    let count = backend.by_hand("SELECT COUNT(*) FROM product_stocks");
+    let count = backend.run_sql("SELECT COUNT(*) FROM product_stocks");
     assert_eq!(count.await, [Some(25)]);
 }
 

@@ -20,7 +20,7 @@ use self::model::{Key, Line, Model, WAREHOUSES, product_of};
 use super::on_every_database;
 use super::orders::two_instances;
 use crate::support::backends::Backend;
-use crate::support::records::explained;
+use crate::support::records::reconciled_audit;
 use crate::support::service::Client;
 
 const STEPS: u64 = 700;
@@ -218,12 +218,12 @@ impl Run<'_> {
                 (SELECT moment FROM (SELECT MAX(expires_at) AS moment FROM stock_holds
                     WHERE order_id = '{order}' AND variant_id = {variant} AND warehouse_id = {warehouse}) AS chosen)"
         );
-        self.backend.by_hand(&overdue).await;
+        self.backend.run_sql(&overdue).await;
         let expiry = HoldExpiry::new(self.backend.row_lock());
         eventually(async || {
             expiry.pass().await.unwrap();
             let due = "SELECT id FROM stock_holds WHERE expires_at < '2021-01-01'";
-            self.backend.by_hand(due).await.is_empty()
+            self.backend.run_sql(due).await.is_empty()
         })
         .await;
     }
@@ -330,7 +330,7 @@ impl Run<'_> {
             let entries = entries.map(|it| json!([it.order.to_string(), it.action, it.quantity]));
             assert_eq!(logged, Vec::from_iter(entries), "{path}");
             let key = StockKey::new(variant, warehouse).unwrap();
-            let audit = explained(&self.backend.store, key).await;
+            let audit = reconciled_audit(&self.backend.store, key).await;
             assert_eq!(audit.record.available(), available);
         }
     }

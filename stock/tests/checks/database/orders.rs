@@ -41,9 +41,9 @@ async fn shop(backend: &Backend) -> Inventory {
 pub(super) async fn expire_all(backend: &Backend) {
     let timed = "WHERE expires_at IS NOT NULL";
     let overdue = format!("UPDATE stock_holds SET expires_at = '2020-01-01 00:00:00.000' {timed}");
-    backend.by_hand(&overdue).await;
+    backend.run_sql(&overdue).await;
     let left = format!("SELECT id FROM stock_holds {timed}");
-    eventually(async || backend.by_hand(&left).await.is_empty()).await;
+    eventually(async || backend.run_sql(&left).await.is_empty()).await;
 }
 
 #[apply(on_every_database)]
@@ -84,10 +84,10 @@ async fn holds_that_an_order_locked_together_expire_in_one_request(backend: &Bac
 
     let unlocks =
         "SELECT quantity FROM product_stock_logs WHERE action = 'unlock' ORDER BY quantity";
-    assert_eq!(backend.by_hand(unlocks).await, [Some(2), Some(3)]);
+    assert_eq!(backend.run_sql(unlocks).await, [Some(2), Some(3)]);
     let requests =
         "SELECT COUNT(DISTINCT request_id) FROM product_stock_logs WHERE action = 'unlock'";
-    assert_eq!(backend.by_hand(requests).await, [Some(1)]);
+    assert_eq!(backend.run_sql(requests).await, [Some(1)]);
 }
 
 #[apply(on_every_database)]
@@ -147,7 +147,7 @@ async fn order_line_totals_stay_unknown_after_an_older_release_writes_the_hold(b
         .unwrap();
     order.unlock().lines([("A", 1)]).await.unwrap();
     let older = "UPDATE stock_holds SET updated_at = '2026-01-01 00:00:00.000' WHERE locked = 2";
-    backend.by_hand(older).await;
+    backend.run_sql(older).await;
     order.reserve().await.unwrap();
     order.deduct().await.unwrap();
 

@@ -61,10 +61,10 @@ async fn purchases_and_limits_follow_a_variant_to_its_new_product(backend: &Back
     let inventory = open(backend).await;
     buy(&inventory, "late", "M", 1).await.unwrap();
     backend
-        .by_hand("UPDATE stock_holds SET expires_at = created_at")
+        .run_sql("UPDATE stock_holds SET expires_at = created_at")
         .await;
     let locked = "SELECT MAX(locked_stock) FROM product_stocks";
-    let has_expired = async || backend.by_hand(locked).await == [Some(0)];
+    let has_expired = async || backend.run_sql(locked).await == [Some(0)];
     testkit::eventually(has_expired).await;
     buy(&inventory, "open", "M", 9).await.unwrap();
     buy(&inventory, "open", "L", 3).await.unwrap();

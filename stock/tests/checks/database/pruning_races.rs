@@ -180,7 +180,7 @@ async fn close_gate(backend: &Backend, event: &str) -> MySqlConnection {
         "CREATE TRIGGER gate BEFORE {event} FOR EACH ROW
             SET @passed = IF(GET_LOCK({GATE}, 60), RELEASE_LOCK({GATE}), 0)"
     );
-    backend.by_hand(&trigger).await;
+    backend.run_sql(&trigger).await;
     gate
 }
 
@@ -201,5 +201,5 @@ async fn has_session(backend: &Backend, condition: &str) -> bool {
         "SELECT 1 FROM information_schema.PROCESSLIST
         WHERE DB = DATABASE() AND COALESCE(INFO, '') NOT LIKE '%PROCESSLIST%' AND {condition}"
     );
-    !backend.by_hand(&sessions).await.is_empty()
+    !backend.run_sql(&sessions).await.is_empty()
 }

@@ -19,7 +19,7 @@ async fn a_request_over_a_thousand_records(backend: &Backend, repository: &dyn S
          WITH RECURSIVE n(v) AS (SELECT 0 UNION ALL SELECT v + 1 FROM n WHERE v < 999) \
          SELECT 1, {first} + v, 2, 2 FROM n"
     );
-    backend.by_hand(&many).await;
+    backend.run_sql(&many).await;
     let keys: Vec<_> = (0..1_000)
         .map(|number| StockKey::new(first + number * 7 % 1_000, 0).unwrap())
         .collect();
@@ -51,14 +51,14 @@ async fn a_request_over_a_thousand_records(backend: &Backend, repository: &dyn S
     let logged = format!("SELECT COUNT(DISTINCT variant_id) FROM product_stock_logs WHERE {range}");
     assert_eq!(
         (
-            backend.by_hand(&right).await,
-            backend.by_hand(&logged).await
+            backend.run_sql(&right).await,
+            backend.run_sql(&logged).await
         ),
         (vec![Some(1_000)], vec![Some(1_000)])
     );
     for key in keys.iter().step_by(50) {
         assert_eq!(
-            records::explained(backend.store.as_ref(), *key)
+            records::reconciled_audit(backend.store.as_ref(), *key)
                 .await
                 .log
                 .entries,
@@ -84,14 +84,14 @@ async fn the_row_lock_repository_rejects_changes_to_records_resident_in_redis(ba
     );
     let sql =
         "UPDATE product_stocks SET resident_epoch = 1, resident_sequence = 0 WHERE variant_id = ";
-    backend.by_hand(&format!("{sql}{}", key.variant_id)).await;
+    backend.run_sql(&format!("{sql}{}", key.variant_id)).await;
     for changes in [vec![lock(key, 1)], vec![lock(other, 1), lock(key, 1)]] {
         let error = repository.apply(Request::batch(changes)).await.unwrap_err();
         assert_eq!(error.code(), "resident", "{error:?}");
     }
     for key in [key, other] {
         assert_eq!(
-            records::explained(backend.store.as_ref(), key)
+            records::reconciled_audit(backend.store.as_ref(), key)
                 .await
                 .record
                 .version,

@@ -11,7 +11,7 @@ use stock::unit_of_work::UnitOfWork;
 use super::on_every_database;
 use crate::support::backends::Backend;
 use crate::support::files::Shop;
-use crate::support::records::{self, explained, fresh_order, lock, make, quantity};
+use crate::support::records::{self, fresh_order, lock, make, quantity, reconciled_audit};
 
 /// Closed holds are removed page by page. Open ones stay, also if an order has opened its hold
 /// again.
@@ -82,7 +82,7 @@ async fn pruning_removes_closed_holds_and_keeps_open_ones(backend: &Backend) {
         .await
         .unwrap();
     assert_eq!(
-        explained(backend.store.as_ref(), key)
+        reconciled_audit(backend.store.as_ref(), key)
             .await
             .record
             .levels
@@ -103,18 +103,18 @@ async fn logs_prune_rejects_a_future_date_and_names_an_entry_from_the_future(bac
     let prune = async |before| shop.run(&["logs", "prune", "--before", before]).await;
     let said = prune("2999-01-01").await;
     assert_eq!(said.status, Some(2), "{said:?}");
-    said.complains("stock: --before", "in the future");
+    said.has_error("stock: --before", "in the future");
     prune("90d").await.is_clean();
 
     let dates = "UPDATE product_stock_logs SET created_at =
         CASE version WHEN 1 THEN '2999-01-02 03:04:05.000' ELSE '2020-01-01 00:00:00.000' END";
-    backend.by_hand(dates).await;
+    backend.run_sql(dates).await;
     let stuck = "SELECT id FROM product_stock_logs WHERE version = 1";
-    let stuck = backend.by_hand(stuck).await[0].unwrap();
+    let stuck = backend.run_sql(stuck).await[0].unwrap();
     let said = prune("90d").await;
     assert!(said.out.starts_with("1 log entries"), "{said:?}");
-    said.complains("", &format!("entry={stuck} "))
-        .complains("", "2999-01-02T03:04:05Z")
+    said.has_error("", &format!("entry={stuck} "))
+        .has_error("", "2999-01-02T03:04:05Z")
         .has_messages(1);
     assert_eq!(said.status, Some(0));
 }
@@ -155,14 +155,14 @@ async fn pruning_the_log_forgets_request_ids_and_keeps_the_audit_consistent(back
     }
     assert_eq!(last, 2);
     for (key, entries) in keys.into_iter().zip([1, 0]) {
-        let audit = records::explained(backend.store.as_ref(), key).await;
+        let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
         assert_eq!((audit.pruned_version, audit.log.entries), (1, entries));
     }
     assert!(
         !repository.apply(request).await.unwrap().replayed,
         "its log entries are gone"
     );
-    records::explained(backend.store.as_ref(), keys[0]).await;
+    records::reconciled_audit(backend.store.as_ref(), keys[0]).await;
 }
 
 /// Entries of different requests are mixed in the log. While it is pruned page by page, each
@@ -211,7 +211,7 @@ async fn the_log_entries_of_a_request_are_pruned_all_or_none(backend: &Backend) 
             .unwrap();
         assert_eq!(page, 4, "the whole of page {pages}");
         for key in &keys {
-            records::explained(backend.store.as_ref(), *key).await;
+            records::reconciled_audit(backend.store.as_ref(), *key).await;
         }
         for (number, request) in requests.iter().enumerate() {
             let id = request.request_id.clone();
@@ -258,18 +258,18 @@ async fn the_documented_query_finds_the_stock_of_a_past_date_even_after_pruning(
     make(repository.as_ref(), 7).await;
     add(busy, 5).await;
     let earlier = "UPDATE product_stock_logs SET created_at = '2019-12-31 23:59:59'";
-    backend.by_hand(earlier).await;
+    backend.run_sql(earlier).await;
     add(busy, 1).await;
     add(busy, 2).await;
     make(repository.as_ref(), 3).await;
 
     let manual = testkit::documents::Document::read("stock/docs/backup.md");
     let query = &manual.in_language("sql").next().unwrap().text;
-    // Keep only the column of the stock, because `by_hand` returns the first one.
+    // Keep only the column of the stock, because `run_sql` returns the first one.
     let query = query.replace("skus.sku, stocks.variant_id, stocks.warehouse_id,", "");
     let query = query.replace("2027-01-01", "2020-01-01");
-    assert_eq!(backend.by_hand(&query).await, [15, 7, 0].map(Some));
+    assert_eq!(backend.run_sql(&query).await, [15, 7, 0].map(Some));
     let prune = "DELETE FROM product_stock_logs WHERE created_at < '2020-01-01'";
-    backend.by_hand(prune).await;
-    assert_eq!(backend.by_hand(&query).await, [15, 7, 0].map(Some));
+    backend.run_sql(prune).await;
+    assert_eq!(backend.run_sql(&query).await, [15, 7, 0].map(Some));
 }

@@ -20,16 +20,16 @@ async fn older_instances_work_on_a_newer_schema(backend: &Backend) {
     };
     assert!(!backend.store.check_schema().await.unwrap());
     backend
-        .by_hand("ALTER TABLE product_stocks ADD COLUMN colour INTEGER NULL")
+        .run_sql("ALTER TABLE product_stocks ADD COLUMN colour INTEGER NULL")
         .await;
-    backend.by_hand(&migration(9_998, "colours")).await;
+    backend.run_sql(&migration(9_998, "colours")).await;
     assert!(backend.store.check_schema().await.unwrap(), "it is newer");
     let started = migrated(&backend.url).await;
     let repository = RowLock::new(started);
     let key = records::make(&repository, 10).await;
     repository.change(lock(key, 1)).await.unwrap();
 
-    backend.by_hand(&migration(9_999, "breaking colours")).await;
+    backend.run_sql(&migration(9_999, "breaking colours")).await;
     for refused in [
         backend.store.check_schema().await.map(drop),
         backend.store.migrate().await,
@@ -52,7 +52,7 @@ async fn an_older_newer_or_incomplete_schema_is_reported_as_a_schema_error(backe
         records::make(backend.row_lock().as_ref(), 1).await,
     );
     backend
-        .by_hand("DELETE FROM _sqlx_migrations WHERE version = 4")
+        .run_sql("DELETE FROM _sqlx_migrations WHERE version = 4")
         .await;
     let error = backend.store.check_schema().await.unwrap_err();
     assert!(
@@ -61,7 +61,7 @@ async fn an_older_newer_or_incomplete_schema_is_reported_as_a_schema_error(backe
     );
     let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
                      VALUES (9999, 'breaking later', TRUE, '', 0)";
-    backend.by_hand(newer).await;
+    backend.run_sql(newer).await;
     let error = backend.store.check_schema().await.unwrap_err();
     assert!(matches!(error, StoreError::NewerSchema { .. }), "{error:?}");
 
@@ -69,7 +69,7 @@ async fn an_older_newer_or_incomplete_schema_is_reported_as_a_schema_error(backe
         "ALTER TABLE product_stock_logs RENAME COLUMN position TO place",
         "DROP TABLE product_stock_logs",
     ] {
-        backend.by_hand(missing).await;
+        backend.run_sql(missing).await;
         for repository in &repositories {
             let error = repository.change(lock(key, 1)).await.unwrap_err();
             assert_eq!(error.code(), "store_schema", "{error:?}");

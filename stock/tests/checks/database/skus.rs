@@ -113,7 +113,7 @@ async fn only_one_of_several_conflicting_concurrent_sku_renames_succeeds(backend
     let codes: Vec<_> = errors.map(|error| error.code()).collect();
     assert_eq!(codes, [Code::InvalidRequest; 3]);
     let former = "SELECT COUNT(*) FROM stock_former_skus";
-    assert_eq!(backend.by_hand(former).await, [Some(2)]);
+    assert_eq!(backend.run_sql(former).await, [Some(2)]);
 }
 
 #[apply(on_every_database)]

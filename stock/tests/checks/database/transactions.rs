@@ -10,7 +10,7 @@ use stock::unit_of_work::UnitOfWork;
 
 use super::on_every_database;
 use crate::support::backends::Backend;
-use crate::support::records::{explained, make, quantity};
+use crate::support::records::{make, quantity, reconciled_audit};
 
 /// A write based on an old read would undo later changes.
 #[apply(on_every_database)]
@@ -87,7 +87,10 @@ async fn a_combined_write_stores_odd_ids_verbatim_and_fails_whole_on_a_conflict(
     assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
     late.rollback().await;
     assert_eq!(
-        explained(backend.store.as_ref(), key).await.record.version,
+        reconciled_audit(backend.store.as_ref(), key)
+            .await
+            .record
+            .version,
         4
     );
 }

@@ -11,7 +11,7 @@ use crate::support::followed::{Followed, insert, versions, write_changes};
 
 #[apply(on_every_server)]
 async fn the_feed_delivers_a_change_committed_out_of_order_exactly_once(mut shop: Followed) {
-    let late = shop.under_way(1).await;
+    let late = shop.uncommitted_changes(1).await;
     for version in 1..=2 {
         shop.add(2).await;
         assert_eq!(shop.next().await, [(2, version)]);
@@ -27,7 +27,7 @@ async fn the_feed_delivers_a_change_committed_out_of_order_exactly_once(mut shop
 
 #[apply(on_every_server)]
 async fn the_feed_delivers_a_late_commit_that_is_larger_than_one_page(mut shop: Followed) {
-    let late = shop.under_way(2_500).await;
+    let late = shop.uncommitted_changes(2_500).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
     late.commit().await.unwrap();
@@ -37,7 +37,7 @@ async fn the_feed_delivers_a_late_commit_that_is_larger_than_one_page(mut shop: 
 
 #[apply(on_every_server)]
 async fn the_feed_delivers_a_change_however_long_its_transaction_takes(mut shop: Followed) {
-    let late = shop.under_way(1).await;
+    let late = shop.uncommitted_changes(1).await;
     shop.add(2).await;
     // The service must have seen a newer entry. A change of its newest one means that the database
     // has gone back in time.
@@ -45,7 +45,7 @@ async fn the_feed_delivers_a_change_however_long_its_transaction_takes(mut shop:
     shop.newest().await;
     let an_hour_later =
         "UPDATE product_stock_logs SET created_at = created_at - INTERVAL 1 HOUR WHERE id = 4";
-    shop.backend.by_hand(an_hour_later).await;
+    shop.backend.run_sql(an_hour_later).await;
     assert_eq!(shop.next().await, [(2, 1), (2, 2)]);
     late.commit().await.unwrap();
     assert_eq!(shop.next().await, [(1, 1)]);
@@ -64,7 +64,7 @@ async fn the_feed_delivers_a_change_whose_insert_stalled_after_taking_its_id(mut
         tokio::spawn(async move { slow.execute(AssertSqlSafe(insert(1, 1))).await.unwrap() });
     let next_number = "SET autocommit = 1 /*!80003 , information_schema_stats_expiry = 0 */;
         SELECT AUTO_INCREMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'product_stock_logs'";
-    let has_its_number = async || shop.backend.by_hand(next_number).await == [Some(4)];
+    let has_its_number = async || shop.backend.run_sql(next_number).await == [Some(4)];
     testkit::eventually(has_its_number).await;
     fast.execute(AssertSqlSafe(insert(2, 1))).await.unwrap();
     blocker.execute(lock_number_3).await.unwrap();
@@ -80,7 +80,7 @@ async fn the_feed_delivers_a_change_whose_insert_stalled_after_taking_its_id(mut
 #[apply(on_every_server)]
 async fn the_first_feed_cursor_of_a_new_log_misses_no_open_transaction(mut shop: Followed) {
     shop.prune_all().await;
-    let late = shop.under_way(1).await;
+    let late = shop.uncommitted_changes(1).await;
     shop.add(2).await;
     shop.path = shop.newest().await;
     late.commit().await.unwrap();
@@ -89,7 +89,7 @@ async fn the_first_feed_cursor_of_a_new_log_misses_no_open_transaction(mut shop:
 
 #[apply(on_every_server)]
 async fn rollbacks_do_not_stall_the_feed_even_behind_an_open_transaction(mut shop: Followed) {
-    let stopped = shop.under_way(1).await;
+    let stopped = shop.uncommitted_changes(1).await;
     let mut other = MySqlConnection::connect(&shop.backend.url).await.unwrap();
     for version in 1..=300 {
         let entry = insert(2, version);
@@ -104,7 +104,7 @@ async fn rollbacks_do_not_stall_the_feed_even_behind_an_open_transaction(mut sho
 #[apply(on_every_server)]
 async fn a_locked_record_does_not_stop_the_feed(mut shop: Followed) {
     shop.add(1).await;
-    let mut stopped = shop.under_way(0).await;
+    let mut stopped = shop.uncommitted_changes(0).await;
     let other = StockKey::new(2, 0).unwrap();
     stopped.lock_rows(&[other]).await.unwrap();
     assert_eq!(shop.next().await, [(1, 1)]);
@@ -133,18 +133,18 @@ async fn a_feed_cursor_from_an_older_release_gets_the_changes_in_its_gaps(mut sh
 async fn the_feed_commits_before_delivering_so_that_the_changes_are_durable(mut shop: Followed) {
     shop.add(1).await;
     let commits = "SELECT revision FROM stock_feed WHERE name = 'head' AND numbers = '3'";
-    let is_stored = async || !shop.backend.by_hand(commits).await.is_empty();
+    let is_stored = async || !shop.backend.run_sql(commits).await.is_empty();
     testkit::eventually(is_stored).await;
-    let before = shop.backend.by_hand(commits).await;
+    let before = shop.backend.run_sql(commits).await;
     assert_eq!(shop.next().await, [(1, 1)]);
-    let after = shop.backend.by_hand(commits).await;
+    let after = shop.backend.run_sql(commits).await;
     assert!(after > before, "nothing was committed after the read");
 }
 
 #[apply(on_every_server)]
 async fn a_statement_that_only_reads_the_log_does_not_keep_feed_gaps_open(mut shop: Followed) {
     let archive = "CREATE TABLE archive (id BIGINT, has_waited BIGINT)";
-    shop.backend.by_hand(archive).await;
+    shop.backend.run_sql(archive).await;
     let gate = "CONCAT(DATABASE(), ':archive')";
     let mut keeper = MySqlConnection::connect(&shop.backend.url).await.unwrap();
     let close = format!("DO GET_LOCK({gate}, 0)");
@@ -156,9 +156,9 @@ async fn a_statement_that_only_reads_the_log_does_not_keep_feed_gaps_open(mut sh
     let mut copier = MySqlConnection::connect(&shop.backend.url).await.unwrap();
     let copying = tokio::spawn(async move { copier.execute(AssertSqlSafe(copy)).await });
     let waiting = "SELECT 1 FROM information_schema.PROCESSLIST WHERE DB = DATABASE() AND STATE = 'User lock'";
-    testkit::eventually(async || !shop.backend.by_hand(waiting).await.is_empty()).await;
+    testkit::eventually(async || !shop.backend.run_sql(waiting).await.is_empty()).await;
 
-    shop.under_way(1).await.rollback().await;
+    shop.uncommitted_changes(1).await.rollback().await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
     shop.until_no_gap().await;

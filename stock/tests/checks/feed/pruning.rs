@@ -16,7 +16,7 @@ async fn a_caught_up_feed_consumer_continues_after_the_whole_log_is_pruned(mut s
     assert_eq!(shop.prune_all().await, 2);
     assert_eq!(shop.next().await, []);
     assert_eq!(shop.newest().await, shop.path);
-    shop.under_way(1).await.rollback().await;
+    shop.uncommitted_changes(1).await.rollback().await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
     shop.until_no_gap().await;
@@ -28,7 +28,7 @@ async fn a_caught_up_feed_consumer_continues_after_the_whole_log_is_pruned(mut s
 
 #[apply(on_every_server)]
 async fn a_feed_consumer_gets_410_if_a_late_commit_was_pruned_before_delivery(mut shop: Followed) {
-    let late = shop.under_way(1).await;
+    let late = shop.uncommitted_changes(1).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
     late.commit().await.unwrap();
@@ -39,7 +39,7 @@ async fn a_feed_consumer_gets_410_if_a_late_commit_was_pruned_before_delivery(mu
 
 #[apply(on_every_server)]
 async fn a_feed_consumer_gets_no_410_if_its_pruned_gap_was_only_a_rollback(mut shop: Followed) {
-    let undone = shop.under_way(1).await;
+    let undone = shop.uncommitted_changes(1).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
     undone.rollback().await;
@@ -52,7 +52,7 @@ async fn a_feed_consumer_gets_no_410_if_its_pruned_gap_was_only_a_rollback(mut s
 #[apply(on_every_server)]
 async fn the_feed_delivers_a_change_that_commits_after_newer_ones_were_pruned(mut shop: Followed) {
     shop.prune_all().await;
-    let late = shop.under_way(1).await;
+    let late = shop.uncommitted_changes(1).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
     assert_eq!(shop.prune_all().await, 1);
@@ -64,12 +64,12 @@ async fn the_feed_delivers_a_change_that_commits_after_newer_ones_were_pruned(mu
 /// Older versions delete the oldest entries, and leave no note for the feed.
 #[apply(on_every_server)]
 async fn a_feed_consumer_gets_410_if_an_older_release_pruned_an_unread_change(mut shop: Followed) {
-    let late = shop.under_way(1).await;
+    let late = shop.uncommitted_changes(1).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
     late.commit().await.unwrap();
     let prune = "DELETE FROM product_stock_logs WHERE id <= 3";
-    shop.backend.by_hand(prune).await;
+    shop.backend.run_sql(prune).await;
     // Until the feed knows that no transaction has the number, the cursor keeps its gap.
     let is_gone = async || shop.answer().await.status == 410;
     testkit::eventually_within(SOON, is_gone).await;
@@ -78,7 +78,7 @@ async fn a_feed_consumer_gets_410_if_an_older_release_pruned_an_unread_change(mu
     shop.prune_all().await;
     is_told(&shop).await;
     shop.path = shop.newest().await;
-    shop.under_way(1).await.rollback().await;
+    shop.uncommitted_changes(1).await.rollback().await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 2)]);
     shop.until_no_gap().await;

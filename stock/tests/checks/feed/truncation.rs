@@ -7,7 +7,7 @@ use crate::support::followed::Followed;
 
 /// The feed has read the whole log before, and more changes follow than were lost.
 async fn assert_new_beginning(shop: &mut Followed) {
-    shop.backend.by_hand("TRUNCATE product_stock_logs").await;
+    shop.backend.run_sql("TRUNCATE product_stock_logs").await;
     for _ in 0..5 {
         shop.add(1).await;
     }

@@ -10,7 +10,7 @@ use stock::request::{Change, MAX_CHANGES, Request, RequestId};
 use stock::store::PageSize;
 
 use super::{Subject, TIME_LIMIT, on_concurrent_repositories, on_every_repository};
-use crate::support::records::{explained, fresh_key, fresh_order, make, quantity};
+use crate::support::records::{fresh_key, fresh_order, make, quantity, reconciled_audit};
 
 use Operation::{Add, Lock, Reserve, Unlock};
 
@@ -62,8 +62,14 @@ async fn a_batch_of_changes_is_applied_in_order_or_not_at_all(subject: &Subject)
             .expect_err("the last one is not possible");
         assert_eq!(error.code(), code, "{error:?}");
     }
-    assert_eq!(explained(store, first).await.record, answer.records[1]);
-    assert_eq!(explained(store, second).await.record, answer.records[3]);
+    assert_eq!(
+        reconciled_audit(store, first).await.record,
+        answer.records[1]
+    );
+    assert_eq!(
+        reconciled_audit(store, second).await.record,
+        answer.records[3]
+    );
     let holds = repository
         .store()
         .holds(&order, None, PageSize::default())
@@ -102,7 +108,10 @@ async fn batches_that_lock_records_in_opposite_orders_do_not_deadlock(subject: &
         .await
         .expect("in time");
     for key in keys {
-        assert_eq!(explained(store, key).await.record.levels.locked(), 80);
+        assert_eq!(
+            reconciled_audit(store, key).await.record.levels.locked(),
+            80
+        );
     }
 }
 
@@ -136,5 +145,8 @@ async fn a_request_with_no_changes_or_too_many_is_rejected(subject: &Subject) {
         assert!(matches!(error, RepositoryError::Invalid(_)), "{error:?}");
         assert_eq!(error.code(), "invalid_request");
     }
-    assert_eq!(explained(store, key).await.log.entries, MAX_CHANGES as u64);
+    assert_eq!(
+        reconciled_audit(store, key).await.log.entries,
+        MAX_CHANGES as u64
+    );
 }

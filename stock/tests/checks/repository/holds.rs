@@ -11,7 +11,7 @@ use stock::store::{PageSize, Store};
 use testkit::eventually;
 
 use super::{Subject, on_every_repository};
-use crate::support::records::{explained, fresh_order, make, quantity, seconds};
+use crate::support::records::{fresh_order, make, quantity, reconciled_audit, seconds};
 
 use Operation::{Add, Deduct, Lock, Release, Reserve, Reset, Unlock};
 
@@ -89,7 +89,7 @@ async fn an_order_moves_only_its_own_units_and_other_requests_cannot_take_them(s
                 panic!("{operation} of {units} for {order:?}: {done:?}, not {expected:?}")
             }
         }
-        explained(store, key).await;
+        reconciled_audit(store, key).await;
     }
     // Units without an order can be moved by any request.
     repository
@@ -101,7 +101,7 @@ async fn an_order_moves_only_its_own_units_and_other_requests_cannot_take_them(s
         .await
         .expect("no order holds them");
     assert_eq!(
-        explained(store, key).await.holds,
+        reconciled_audit(store, key).await.holds,
         Held {
             locked: 4,
             reserved: 0
@@ -181,7 +181,7 @@ async fn an_overdue_hold_can_be_paid_or_extended_until_the_expiry_unlocks_it(sub
         .change(lock(&late, seconds(600)))
         .await
         .expect("it may begin anew");
-    explained(store, key).await;
+    reconciled_audit(store, key).await;
 }
 
 /// An order has paid for some of its locked units, and the rest has expired. The order keeps the
@@ -264,7 +264,7 @@ async fn a_partly_paid_hold_loses_only_its_unpaid_units_when_it_expires(subject:
             false
         )
     );
-    explained(store, key).await;
+    reconciled_audit(store, key).await;
 }
 
 /// Lists an order's holds of several records, newest first.

@@ -14,7 +14,7 @@ use stock::store::Creation;
 use stock::unit_of_work::Rejection;
 
 use super::{Subject, TIME_LIMIT, on_concurrent_repositories, on_every_repository};
-use crate::support::records::{explained, fresh_key, make, quantity};
+use crate::support::records::{fresh_key, make, quantity, reconciled_audit};
 
 use Operation::{Add, Deduct, Lock, Release, Reserve, Reset, Unlock};
 
@@ -94,7 +94,7 @@ pub(crate) async fn each_stock_operation_updates_the_levels_the_version_and_the_
         assert_eq!(after.version, version, "after {operation} of {units}");
         assert_eq!(repository.get(key).await.expect("read"), after);
     }
-    let audit = explained(store, key).await;
+    let audit = reconciled_audit(store, key).await;
     assert_eq!((audit.log.entries, audit.log.deducted), (9, 2));
 }
 
@@ -132,7 +132,7 @@ async fn a_rejected_operation_returns_its_error_code_and_changes_nothing(subject
         );
     }
     assert_eq!(repository.get(key).await.expect("read"), before);
-    assert_eq!(explained(store, key).await.log.entries, 2);
+    assert_eq!(reconciled_audit(store, key).await.log.entries, 2);
 }
 
 /// Sixteen tasks buy all units of a record, through all repositories at once. No unit is sold twice
@@ -154,7 +154,7 @@ pub(crate) async fn concurrent_buyers_buy_each_unit_of_a_record_exactly_once(sub
         .iter()
         .fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
     assert_eq!(sold, stock, "sold what there was");
-    let Audit { record, log, .. } = explained(store, key).await;
+    let Audit { record, log, .. } = reconciled_audit(store, key).await;
     assert_eq!(record.levels.stock(), 0, "all of it has left");
     assert_eq!(
         record.version, changes,

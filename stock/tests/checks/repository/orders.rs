@@ -17,7 +17,8 @@ use stock::unit_of_work::Answer;
 
 use super::{Subject, on_every_repository};
 use crate::support::records::{
-    explained, fresh_order, levels_of, lock, lock_lines, make_in_warehouses, quantity, seconds,
+    fresh_order, levels_of, lock, lock_lines, make_in_warehouses, quantity, reconciled_audit,
+    seconds,
 };
 
 /// An order of a test, with the repository that gets its requests.
@@ -101,7 +102,10 @@ async fn paying_shipping_unlocking_or_refunding_an_order_moves_all_its_units(sub
     other.done(Verb::Reserve).await;
     assert_eq!(levels_of(&other.done(Verb::Release).await), [(8, 0, 0)]);
     for key in [a, b] {
-        assert_eq!(explained(&subject.store, key).await.holds, Held::default());
+        assert_eq!(
+            reconciled_audit(&subject.store, key).await.holds,
+            Held::default()
+        );
     }
 }
 
@@ -145,7 +149,7 @@ async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
         assert!(error.to_string().contains("already been freed"), "{error}");
     }
     for key in [a, b, c] {
-        explained(&subject.store, key).await;
+        reconciled_audit(&subject.store, key).await;
     }
 }
 
@@ -190,7 +194,10 @@ async fn extending_an_order_changes_its_expiry_and_moves_no_units(subject: &Subj
         (entry.before, entry.expires_in),
         (entry.after, Some(seconds(600)))
     );
-    assert_eq!(explained(&subject.store, sold_out).await.log.entries, 3);
+    assert_eq!(
+        reconciled_audit(&subject.store, sold_out).await.log.entries,
+        3
+    );
     assert_eq!(order.hold(paid).await.ends_at(), None);
 }
 

@@ -7,7 +7,7 @@ use stock::store::PageSize;
 use stock::unit_of_work::Answer;
 
 use super::{Subject, on_concurrent_repositories, on_every_repository};
-use crate::support::records::{explained, fresh_key, fresh_order, make, quantity, seconds};
+use crate::support::records::{fresh_key, fresh_order, make, quantity, reconciled_audit, seconds};
 
 use Operation::{Add, Lock, Unlock};
 
@@ -59,8 +59,8 @@ async fn a_retry_gets_the_first_response_and_another_request_with_its_id_conflic
             .expect_err("another body");
         assert_eq!(error.code(), "request_conflict", "{other:?}: {error:?}");
     }
-    assert_eq!(explained(store, key).await.log.entries, 2);
-    assert_eq!(explained(store, other).await.log.entries, 0);
+    assert_eq!(reconciled_audit(store, key).await.log.entries, 2);
+    assert_eq!(reconciled_audit(store, other).await.log.entries, 0);
 }
 
 /// A refused request is not remembered. If it is possible later, it succeeds.
@@ -118,7 +118,7 @@ async fn concurrent_duplicates_of_a_request_are_applied_once(subject: &Subject) 
             "{answers:?}"
         );
         for key in keys {
-            assert_eq!(explained(store, key).await.record.version, round);
+            assert_eq!(reconciled_audit(store, key).await.record.version, round);
         }
     }
 }

@@ -8,7 +8,7 @@ use stock::store::PageSize;
 
 use super::{Subject, on_every_repository};
 use crate::support::records::{
-    explained, fresh_order, levels_of, lock, make, make_in_warehouses, quantity,
+    fresh_order, levels_of, lock, make, make_in_warehouses, quantity, reconciled_audit,
 };
 
 /// Five units, of which four are paid, and only three are on the shelf. The refusal of the count
@@ -65,7 +65,7 @@ async fn a_write_off_removes_available_units_but_never_those_held_by_orders(subj
             .available(),
         0
     );
-    explained(&subject.store, key).await;
+    reconciled_audit(&subject.store, key).await;
 }
 
 /// A transfer is all or nothing. Its repeat is compared with everything that it asked for.
@@ -116,7 +116,7 @@ async fn a_transfer_between_warehouses_is_atomic_and_idempotent(subject: &Subjec
         );
     }
     for key in [from, to] {
-        assert_eq!(explained(&subject.store, key).await.log.entries, 1);
+        assert_eq!(reconciled_audit(&subject.store, key).await.log.entries, 1);
     }
 }
 

@@ -143,7 +143,7 @@ async fn an_instance_that_reconnects_with_too_many_unsent_records_clears_all_cac
     let many = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000) \
         INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock) \
         SELECT 1, i, 1, 1, 1 FROM n";
-    scene.backend.by_hand(many).await;
+    scene.backend.run_sql(many).await;
     let keys: Vec<_> = (1..=100_000)
         .map(|variant| StockKey::new(variant, 1).unwrap())
         .collect();

@@ -26,13 +26,13 @@ async fn clearing_the_cache_after_a_database_restore_drops_the_newer_versions() 
     // Restores the earlier state of the database.
     let variant = key.variant_id;
     backend
-        .by_hand(&format!(
+        .run_sql(&format!(
             "DELETE FROM product_stock_logs WHERE variant_id = {variant}"
         ))
         .await;
     let before = "available_stock = 10, locked_stock = 0, version = 0";
     backend
-        .by_hand(&format!(
+        .run_sql(&format!(
             "UPDATE product_stocks SET {before} WHERE variant_id = {variant}"
         ))
         .await;

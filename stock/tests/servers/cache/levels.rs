@@ -60,14 +60,14 @@ impl Site {
     /// Makes the server log its statements from now on.
     async fn log_queries(&self) {
         let log = "SET GLOBAL log_output = 'TABLE', general_log = ON";
-        self.backend.by_hand(log).await;
+        self.backend.run_sql(log).await;
     }
 
     /// How many logged queries have read SKUs or records.
     async fn queries(&self) -> i64 {
         let count = "SELECT COUNT(*) FROM mysql.general_log WHERE command_type != 'Prepare' \
             AND argument RLIKE 'stock_skus|resident_epoch' AND argument NOT RLIKE 'general_log|PREPARE trial'";
-        self.backend.by_hand(count).await[0].unwrap()
+        self.backend.run_sql(count).await[0].unwrap()
     }
 }
 
@@ -156,7 +156,7 @@ async fn a_read_by_sku_shows_another_instances_sale_even_after_a_rename_or_resto
         "UPDATE stock_skus SET sku = 'MUG'",
         "UPDATE product_stocks SET available_stock = 10, locked_stock = 0, held_locked = 0, version = 0",
     ] {
-        site.backend.by_hand(statement).await;
+        site.backend.run_sql(statement).await;
     }
     site.run(&["cache", "clear", "--restored"], &[]).await;
     shows("sku=MUG", json!([["MUG", 10]])).await;
@@ -182,7 +182,7 @@ async fn the_levels_of_a_resident_record_include_orders_still_queued_in_redis() 
         client.post("/v1/operations", lock.clone()).await.ok();
     }
     let stored = "SELECT SUM(locked_stock) FROM product_stocks";
-    assert!(site.backend.by_hand(stored).await[0] < Some(3));
+    assert!(site.backend.run_sql(stored).await[0] < Some(3));
     let levels = levels(&client, "sku=MUG&sku=TEE").await;
     let levels = levels.as_array().unwrap();
     assert!(levels.contains(&json!(["MUG", 7])), "{levels:?}");

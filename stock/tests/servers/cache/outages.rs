@@ -27,7 +27,7 @@ async fn an_instance_reads_its_own_writes_after_redis_returns_with_older_data() 
     command.extend(old.into_iter().flat_map(|(field, value)| [field, value]));
     let command: Vec<_> = command.iter().map(String::as_str).collect();
     redis.command(&command).await.unwrap();
-    instance.hears().await;
+    instance.until_subscribed().await;
     assert_eq!(instance.read(key).await.record.version, 1);
 }
 
@@ -48,7 +48,7 @@ async fn the_cache_uses_redis_again_after_redis_is_killed_and_restarted() {
     eventually(|| async { first.read(key).await.record.version == 1 }).await;
 
     redis.restart(Restart::Empty).await.unwrap();
-    tokio::join!(first.hears(), second.hears());
+    tokio::join!(first.until_subscribed(), second.until_subscribed());
     // Records that were committed meanwhile are written to Redis.
     eventually(|| async { version_in(&redis, &name(key)).await == Some(1) }).await;
     first.read(key).await;

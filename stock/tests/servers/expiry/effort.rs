@@ -13,7 +13,7 @@ use testkit::eventually;
 use crate::support::backends::{Backend, leased_with};
 use crate::support::figures::figure;
 use crate::support::own_process::own_process;
-use crate::support::records::{explained, fresh_order, lock, make, make_many, seconds};
+use crate::support::records::{fresh_order, lock, make, make_many, reconciled_audit, seconds};
 
 /// Opens this many holds of one unit on each record, and waits until they have expired.
 async fn expired_holds(backend: &Backend, keys: &[StockKey], each: usize) {
@@ -32,7 +32,7 @@ async fn expired_holds(backend: &Backend, keys: &[StockKey], each: usize) {
             .unwrap();
     }
     let running = "SELECT id FROM stock_holds WHERE expires_at > UTC_TIMESTAMP(6) LIMIT 1";
-    eventually(async || backend.by_hand(running).await.is_empty()).await;
+    eventually(async || backend.run_sql(running).await.is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -48,7 +48,7 @@ async fn the_expired_holds_of_a_record_are_unlocked_in_one_transaction() {
     assert_eq!((report.unwrap().expired, commits() - before), (80, 2));
     for key in keys {
         assert_eq!(
-            explained(&backend.store, key)
+            reconciled_audit(&backend.store, key)
                 .await
                 .record
                 .levels
@@ -79,7 +79,7 @@ async fn hold_expiry_blocked_by_locked_rows_leaves_connections_free_for_orders()
     let waiting = "SELECT id FROM information_schema.processlist \
         WHERE db = DATABASE() AND id <> CONNECTION_ID() AND info LIKE '%FOR UPDATE%'";
     while !pass.is_finished() {
-        let waiting = backend.by_hand(waiting).await;
+        let waiting = backend.run_sql(waiting).await;
         // The server may still list the statement before.
         assert!(waiting.len() <= 2, "{waiting:?} wait for rows");
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -98,7 +98,7 @@ async fn the_rows_read_by_the_expiry_grow_linearly_with_the_expired_holds() {
     let rows_read = async || {
         let sql = "SELECT variable_value FROM information_schema.global_status \
             WHERE variable_name = 'ROWS_READ'";
-        backend.by_hand(sql).await[0].unwrap()
+        backend.run_sql(sql).await[0].unwrap()
     };
     let mut rows = Vec::new();
     for holds in [2_000, 20_000] {

@@ -52,7 +52,7 @@ async fn the_feed_works_on_a_read_only_database_but_closes_no_gaps() {
         "CREATE USER clerk@'%' IDENTIFIED BY 'hush'",
         "GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER ON *.* TO clerk@'%'",
     ] {
-        backend.by_hand(sql).await;
+        backend.run_sql(sql).await;
     }
     let url = backend.url.replace("root@", "clerk:hush@");
     let mut shop = Followed::empty(backend, url).await;
@@ -60,21 +60,21 @@ async fn the_feed_works_on_a_read_only_database_but_closes_no_gaps() {
     assert_eq!(shop.next().await, [(1, 0)]);
     shop.until_no_gap().await;
 
-    shop.backend.by_hand("SET GLOBAL read_only = 1").await;
+    shop.backend.run_sql("SET GLOBAL read_only = 1").await;
     let entries = Vec::from_iter((1..=400).map(|version| insert(1, version))).join(";");
     let replicated = format!("BEGIN; {entries}; COMMIT");
-    shop.backend.by_hand(&replicated).await;
+    shop.backend.run_sql(&replicated).await;
     assert_eq!(shop.next().await, versions(1, 1..=200));
     assert_eq!(shop.next().await, []);
     assert_eq!(shop.newest().await, shop.path);
-    shop.backend.by_hand("SET GLOBAL read_only = 0").await;
+    shop.backend.run_sql("SET GLOBAL read_only = 0").await;
     assert_eq!(shop.next_many(200).await, versions(1, 201..=400));
 }
 
 async fn rows_read(backend: &Backend) -> i64 {
     let sum = "SELECT CAST(SUM(VARIABLE_VALUE) AS SIGNED) FROM information_schema.GLOBAL_STATUS
         WHERE VARIABLE_NAME IN ('HANDLER_READ_NEXT', 'HANDLER_READ_PREV')";
-    backend.by_hand(sum).await[0].unwrap()
+    backend.run_sql(sum).await[0].unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -82,7 +82,7 @@ async fn getting_the_first_feed_cursor_does_not_scan_the_log() {
     let shop = Followed::open(Backend::own_server().await).await;
     commit_changes(&shop.backend, 10_000).await;
     let stored = "SELECT 1 FROM stock_feed WHERE name = 'head' AND numbers = '10002'";
-    let is_stored = async || !shop.backend.by_hand(stored).await.is_empty();
+    let is_stored = async || !shop.backend.run_sql(stored).await.is_empty();
     testkit::eventually(is_stored).await;
     let before = rows_read(&shop.backend).await;
     assert_eq!(shop.newest().await, "/v1/changes?after=10002");
@@ -99,7 +99,7 @@ async fn the_first_start_of_the_feed_does_not_scan_old_log_entries() {
             after_stock, after_available, after_locked, after_reserved, version, created_at)
         SELECT seq * 50, 9, 9, 0, seq, 0, 'reset', 0, 0, 0, 0, 0, 0, 0, 0, 0, seq, UTC_TIMESTAMP() - INTERVAL 1 DAY
         FROM seq_1_to_5000";
-    backend.by_hand(old_entries).await;
+    backend.run_sql(old_entries).await;
     let (before, url) = (rows_read(&backend).await, backend.url.clone());
     let shop = Followed::empty(backend, url).await;
     assert_eq!(shop.newest().await, "/v1/changes?after=250000");

@@ -61,11 +61,11 @@ async fn unicode_text_is_stored_intact_with_any_charset_in_the_database_url() {
 async fn an_instance_starts_on_a_read_only_database_and_writes_once_it_is_writable() {
     let backend = Backend::own_server().await;
     let user = "CREATE USER clerk@'%' IDENTIFIED BY 'hush'; GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER ON *.* TO clerk@'%'";
-    backend.by_hand(user).await;
+    backend.run_sql(user).await;
     let node = RedisServer::start().await.unwrap();
     let url = backend.url.replace("root@", "clerk:hush@");
     for (variant, migrates) in (1..).zip(["on", "off"]) {
-        backend.by_hand("SET GLOBAL read_only = ON").await;
+        backend.run_sql("SET GLOBAL read_only = ON").await;
         let settings = [
             ("DATABASE_URL", &*url),
             ("STOCK_MIGRATE", migrates),
@@ -74,7 +74,7 @@ async fn an_instance_starts_on_a_read_only_database_and_writes_once_it_is_writab
         let service = Service::start(&settings).await;
         let client = Client::new(service.url());
         client.until_readyz_contains("store_read_only").await.ok();
-        backend.by_hand("SET GLOBAL read_only = OFF").await;
+        backend.run_sql("SET GLOBAL read_only = OFF").await;
         client.make(variant, 5).await;
     }
 }
@@ -84,7 +84,7 @@ async fn an_instance_starts_on_a_read_only_database_and_writes_once_it_is_writab
 #[tokio::test(flavor = "multi_thread")]
 async fn an_instance_never_writes_to_a_read_only_host_of_a_list_even_as_root() {
     let backend = Backend::own_server().await;
-    backend.by_hand("SET GLOBAL read_only = ON").await;
+    backend.run_sql("SET GLOBAL read_only = ON").await;
     let closed = Port::draw().unwrap();
     let url = backend.url.replace('@', &format!("@{},", closed.addr()));
     let service = Service::start(&[("DATABASE_URL", &url)]).await;
@@ -96,7 +96,7 @@ async fn an_instance_never_writes_to_a_read_only_host_of_a_list_even_as_root() {
     };
     create().await.is_problem(503, "store_read_only");
     client.get("/v1/stocks").await.ok();
-    backend.by_hand("SET GLOBAL read_only = OFF").await;
+    backend.run_sql("SET GLOBAL read_only = OFF").await;
     eventually(async || create().await.status == 201).await;
 }
 

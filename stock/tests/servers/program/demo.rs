@@ -2,7 +2,7 @@
 
 use testkit::{RedisServer, SqlDatabase};
 
-use crate::support::demo::{assert_only_the_first_oversold, assert_says, demo, everything};
+use crate::support::demo::{assert_only_the_first_oversold, assert_says, demo, stdout_and_stderr};
 
 #[tokio::test]
 async fn the_demo_on_five_redis_nodes_and_mariadb_oversells_only_when_unprotected() {
@@ -37,6 +37,11 @@ async fn the_demo_reports_lock_nodes_that_are_down_and_fails_without_a_quorum() 
 
     let variables = [("REDLOCK_NODES", down), ("REDLOCK_RESTART_GUARD", "off")];
     let output = demo(&["--seconds", "2"], &variables).await;
-    assert_eq!(output.status.code(), Some(1), "{}", everything(&output));
+    assert_eq!(
+        output.status.code(),
+        Some(1),
+        "{}",
+        stdout_and_stderr(&output)
+    );
     assert_says(&output, &["no quorum of lock nodes", down]);
 }

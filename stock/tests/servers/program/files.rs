@@ -83,12 +83,12 @@ async fn an_import_without_the_redis_settings_rejects_rows_of_resident_records()
         .ok();
     let said = shop.apply("sku,stock\nHOT,5\nCOLD,5\n").await;
     said.is(1, "0 created, 1 reset, 0 unchanged, 1 refused")
-        .complains("refused: line 2", "is resident");
+        .has_error("refused: line 2", "is resident");
     let said = shop
         .apply_with("sku,product_id\nHOT,7\nCOLD,7\n", &["--regroup"])
         .await;
     said.is(1, "0 created, 0 reset, 0 unchanged, 1 regrouped, 1 refused")
-        .complains("refused: line 2", "is resident");
+        .has_error("refused: line 2", "is resident");
 }
 
 #[tokio::test]
@@ -132,12 +132,12 @@ async fn an_import_rejects_only_the_row_changed_by_a_concurrent_shipment() {
     let commit = async {
         let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
             WHERE db = DATABASE() AND id <> CONNECTION_ID() AND info LIKE '%product_stocks%FOR UPDATE%'";
-        eventually(async || backend.by_hand(waiting).await != [Some(0)]).await;
+        eventually(async || backend.run_sql(waiting).await != [Some(0)]).await;
         seller.execute("COMMIT").await.unwrap();
     };
     let (said, ()) = tokio::join!(shop.apply("sku,stock,counted\nA,10,7\nB,10,7\n"), commit);
     said.is(1, "0 created, 1 reset, 0 unchanged, 1 refused")
-        .complains("refused: line 3", "`B`");
+        .has_error("refused: line 3", "`B`");
     assert_eq!(shop.levels().await, levels(&[("A", 7), ("B", 9)]));
 }
 
@@ -157,10 +157,10 @@ async fn an_import_assigns_a_sku_to_a_variant_despite_a_concurrent_shipment() {
     let ship = async {
         let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
             WHERE db = DATABASE() AND state LIKE 'Waiting for table%'";
-        eventually(async || backend.by_hand(waiting).await != [Some(0)]).await;
+        eventually(async || backend.run_sql(waiting).await != [Some(0)]).await;
         let shipment = "UPDATE product_stocks SET stock = 7, available_stock = 7, version = 2
             WHERE variant_id = 1 AND warehouse_id = 0";
-        backend.by_hand(shipment).await;
+        backend.run_sql(shipment).await;
         blocker.execute("UNLOCK TABLES").await.unwrap();
     };
     let (said, ()) = tokio::join!(shop.apply(file), ship);
@@ -194,7 +194,7 @@ async fn behind(
     let commit = async {
         let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
             WHERE db = DATABASE() AND id <> CONNECTION_ID() AND info LIKE '%product_stocks%FOR UPDATE%'";
-        eventually(async || backend.by_hand(waiting).await != [Some(0)]).await;
+        eventually(async || backend.run_sql(waiting).await != [Some(0)]).await;
         seller.execute("COMMIT").await.unwrap();
     };
     let (said, ()) = tokio::join!(import, commit);
@@ -222,7 +222,7 @@ async fn an_import_applies_its_below_committed_rule_to_a_concurrent_order() {
         shop.apply("sku,variant_id,stock\nA,2,10\n").await;
         let flags = ["--below-committed", rule];
         let said = behind_an_order(&backend, shop.apply_with("sku,stock\nA,1\n", &flags)).await;
-        said.complains(start, cause);
+        said.has_error(start, cause);
         assert_eq!(shop.levels().await, levels(&[("A", stock)]));
     }
 }
@@ -233,7 +233,7 @@ async fn an_import_sets_the_counted_stock_if_a_cart_expires_concurrently() {
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     shop.apply("sku,stock\nA,10\nB,10\n").await;
     let carts = "UPDATE product_stocks SET locked_stock = 3, available_stock = 7, version = 1";
-    backend.by_hand(carts).await;
+    backend.run_sql(carts).await;
     let expiry = "UPDATE product_stocks SET locked_stock = 0, available_stock = 10, version = 2";
     // The reset of B waits for the expiry, and the removal from A follows.
     let import = shop.apply_with("sku,stock\nA,2\nB,9\n", &["--below-committed", "zero"]);
@@ -249,7 +249,7 @@ async fn an_import_warns_if_the_redis_of_the_cache_is_unreachable() {
     shop.apply("sku,stock\nA,1\n").await;
     let said = shop.apply("sku,stock\nA,2\n").await;
     said.is(0, "0 created, 1 reset, 0 unchanged")
-        .complains("warning: the shared cache", "stock cache clear");
+        .has_error("warning: the shared cache", "stock cache clear");
 }
 
 #[tokio::test]

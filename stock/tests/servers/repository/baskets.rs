@@ -80,7 +80,7 @@ pub(crate) async fn instances_sell_out(backend: &Backend, beside_row_lock: bool)
         buyer.unwrap();
     }
     for key in keys {
-        let audit = records::explained(backend.store.as_ref(), key).await;
+        let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
         let levels = audit.record.levels;
         assert_eq!(
             (levels.available(), levels.locked(), audit.log.entries),

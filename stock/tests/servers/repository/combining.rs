@@ -45,7 +45,7 @@ async fn concurrent_requests_are_combined_into_few_transactions() {
         "{transactions} transactions for {requests} requests"
     );
     assert_eq!(
-        records::explained(backend.store.as_ref(), key)
+        records::reconciled_audit(backend.store.as_ref(), key)
             .await
             .log
             .entries,
@@ -96,7 +96,7 @@ pub(crate) async fn instances_of_both_kinds_come_and_go(backend: &Backend) {
     );
     let (mut left, mut deducted) = (0, 0);
     for key in keys {
-        let audit = records::explained(backend.store.as_ref(), key).await;
+        let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
         assert_eq!(
             (audit.record.levels.locked(), audit.record.levels.reserved()),
             (0, 0),

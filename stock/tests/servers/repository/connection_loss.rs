@@ -84,7 +84,7 @@ async fn answers_hold(writers: Writers, over: impl Fn(Arc<Store>) -> Arc<dyn Sto
             .unwrap();
         locked += 1;
     }
-    let audit = records::explained(backend.store.as_ref(), key).await;
+    let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
     assert_eq!(
         audit.record.levels.locked(),
         locked,

@@ -33,7 +33,7 @@ async fn changes_continue_without_a_quorum_and_take_leases_again_when_it_returns
     eventually(async || !has_lease().await).await;
     nodes[1].restart(Restart::Empty).await.unwrap();
     eventually(has_lease).await;
-    records::explained(&backend.store, key).await;
+    records::reconciled_audit(&backend.store, key).await;
 }
 
 /// A backup delays the log entry for longer than the lease. The nodes are down, so the lease is
@@ -64,7 +64,7 @@ async fn a_change_whose_lease_expired_before_commit_is_logged_without_a_fencing_
     // The transaction has begun under its lease. A poll of the nodes could miss so short a lease.
     let blocked = "SELECT id FROM information_schema.processlist \
                    WHERE db = DATABASE() AND state LIKE 'Waiting for table%'";
-    eventually(async || !backend.by_hand(blocked).await.is_empty()).await;
+    eventually(async || !backend.run_sql(blocked).await.is_empty()).await;
     for node in &nodes {
         node.kill().await.unwrap();
     }

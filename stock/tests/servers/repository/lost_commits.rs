@@ -62,7 +62,7 @@ impl Apart {
     pub(crate) async fn entries(&self, key: StockKey) -> u64 {
         // The test's own connections were broken too.
         eventually(async || self.backend.store.read(key).await.is_ok()).await;
-        records::explained(self.backend.store.as_ref(), key)
+        records::reconciled_audit(self.backend.store.as_ref(), key)
             .await
             .log
             .entries
@@ -174,7 +174,7 @@ async fn a_retry_commits_before_responding_so_that_the_original_is_durable() {
             updated_at(&backend, key).await > updated,
             "what was committed was nothing"
         );
-        let audit = records::explained(backend.store.as_ref(), key).await;
+        let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
         assert_eq!((audit.record.version, audit.log.entries), (1, 1));
         // A refusal does not depend on any commit.
         let commits = self::commits(&backend).await;
@@ -197,5 +197,5 @@ async fn commits(backend: &Backend) -> u64 {
 
 async fn updated_at(backend: &Backend, key: StockKey) -> i64 {
     let sql = "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) FROM product_stocks WHERE variant_id = ";
-    backend.by_hand(&format!("{sql}{}", key.variant_id)).await[0].unwrap()
+    backend.run_sql(&format!("{sql}{}", key.variant_id)).await[0].unwrap()
 }

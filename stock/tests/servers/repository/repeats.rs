@@ -22,7 +22,7 @@ async fn repeats_roll_back_hardly_any_transaction(
         assert!(!other.unwrap().replayed);
     }
     let unused = "SELECT MAX(id) - COUNT(*) FROM product_stock_logs";
-    let unused = backend.by_hand(unused).await[0].unwrap();
+    let unused = backend.run_sql(unused).await[0].unwrap();
     assert!(unused < 10, "{unused} log entries were rolled back");
 }
 

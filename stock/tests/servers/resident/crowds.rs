@@ -50,7 +50,7 @@ async fn baskets_that_share_a_redis_call_each_get_all_their_units_or_none() {
     assert!(refusals.iter().all(|it| it.code() == "insufficient_stock"));
     resident.settle(PATIENCE).await.unwrap();
     for (key, units) in [(plenty, 33), (scarce, 11)] {
-        let audit = records::explained(resident.store(), key).await;
+        let audit = records::reconciled_audit(resident.store(), key).await;
         assert_eq!(audit.record.levels.locked(), units);
         assert_eq!(resident.get(key).await.unwrap(), audit.record);
     }

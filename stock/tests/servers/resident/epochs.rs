@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
-use crate::support::resident::{hash, open, open_lagging, sync_kept_out};
+use crate::support::resident::{hash, open, open_lagging, pause_sync};
 
 /// The load of a record was rolled back, and reaches Redis late. Nothing may be sold from it.
 #[tokio::test(flavor = "multi_thread")]
@@ -51,7 +51,7 @@ async fn levels_left_in_redis_by_a_rolled_back_load_are_not_used_for_orders() {
     assert_eq!(after.levels.available(), 0, "it goes on from what was sold");
     resident.settle(PATIENCE).await.unwrap();
     assert_eq!(
-        records::explained(backend.store.as_ref(), key)
+        records::reconciled_audit(backend.store.as_ref(), key)
             .await
             .record
             .levels,
@@ -133,7 +133,7 @@ async fn an_order_that_redis_lost_is_not_written_after_its_record_is_reloaded() 
     writer.settle(PATIENCE).await.unwrap();
     assert_eq!(writer.refused().await.unwrap(), []);
     assert_eq!(
-        records::explained(backend.store.as_ref(), key)
+        records::reconciled_audit(backend.store.as_ref(), key)
             .await
             .record
             .levels,
@@ -191,7 +191,7 @@ async fn a_new_resident_record_does_not_wait_for_the_queued_orders_of_others() {
         records::make(resident.as_ref(), 10).await,
         records::make(resident.as_ref(), 10).await,
     );
-    let kept_out = sync_kept_out(&redis).await;
+    let kept_out = pause_sync(&redis).await;
     resident.change(lock(busy, 1)).await.unwrap();
     // The order of the busy record is not written before these calls have ended.
     tokio::time::timeout(PATIENCE, resident.change(lock(cold, 1)))

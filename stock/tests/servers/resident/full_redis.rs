@@ -35,7 +35,7 @@ async fn a_full_redis_degrades_readiness_and_its_queued_orders_are_still_written
     let is_drained = async || redis.command(&["XLEN", ORDERS]).await.unwrap() == Reply::Int(0);
     eventually(is_drained).await;
     let key = StockKey::new(1, 0).unwrap();
-    let audit = records::explained(running.instance.store(), key).await;
+    let audit = records::reconciled_audit(running.instance.store(), key).await;
     assert_eq!(audit.record.levels.locked(), 20);
 
     // Only orders need memory.
@@ -71,7 +71,7 @@ async fn queued_orders_are_written_even_if_the_full_redis_is_also_the_lock_node(
     resident.change(lock(key, 1)).await.unwrap_err();
     let is_drained = async || redis.command(&["XLEN", ORDERS]).await.unwrap() == Reply::Int(0);
     eventually(is_drained).await;
-    let audit = records::explained(resident.store(), key).await;
+    let audit = records::reconciled_audit(resident.store(), key).await;
     assert_eq!(audit.record.levels.locked(), 3);
 }
 

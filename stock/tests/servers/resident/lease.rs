@@ -123,7 +123,7 @@ async fn an_instance_on_the_wrong_database_does_not_stand_in() {
     seller.change(lock(key, 3)).await.unwrap();
     stray.settle(Duration::from_secs(2)).await.unwrap_err();
     seller.settle(PATIENCE).await.unwrap();
-    let stored = records::explained(&right.store, key).await.record;
+    let stored = records::reconciled_audit(&right.store, key).await.record;
     assert_eq!(stored.levels.locked(), 3);
 }
 
@@ -146,6 +146,6 @@ async fn an_instance_stands_in_for_a_logged_order_of_an_earlier_epoch() {
     let _lease = locks.lock(LEASE).await.unwrap();
     let resident = open(&backend, &redis, &locks).await;
     resident.settle(PATIENCE).await.unwrap();
-    let stored = records::explained(&backend.store, key).await.record;
+    let stored = records::reconciled_audit(&backend.store, key).await.record;
     assert_eq!(stored.levels.locked(), 3);
 }

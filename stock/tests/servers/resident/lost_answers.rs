@@ -79,7 +79,7 @@ async fn an_order_whose_redis_reply_is_lost_succeeds_and_is_applied_once() {
     );
     assert!(scene.resident.apply(request).await.unwrap().replayed);
     scene.resident.settle(PATIENCE).await.unwrap();
-    let audit = records::explained(scene.backend.store.as_ref(), scene.key).await;
+    let audit = records::reconciled_audit(scene.backend.store.as_ref(), scene.key).await;
     assert_eq!((audit.record.version, audit.record.levels.locked()), (2, 3));
 }
 

@@ -9,8 +9,8 @@ use stock::request::{Change, OrderId, Request};
 use testkit::{Mode, PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, leased, sim_locks};
-use crate::support::records::{explained, fresh_order, lock, make, make_many, quantity};
-use crate::support::resident::{hash, open, open_lagging, sync_kept_out};
+use crate::support::records::{fresh_order, lock, make, make_many, quantity, reconciled_audit};
+use crate::support::resident::{hash, open, open_lagging, pause_sync};
 
 fn stock_take(keys: &[StockKey]) -> Request {
     let reset = |key: &StockKey| Change::new(*key, Operation::Reset, quantity(5_000));
@@ -37,7 +37,7 @@ async fn a_queued_order_can_be_paid_after_releasing_its_resident_record_timed_ou
     let resident = open_lagging(&backend, &redis).await;
     let key = make(&resident, 10).await;
     let order = fresh_order();
-    let kept_out = sync_kept_out(&redis).await;
+    let kept_out = pause_sync(&redis).await;
     let placed = resident.change(lock(key, 2).order(order.clone())).await;
     placed.unwrap();
     let removed = resident.change(Change::remove(key, quantity(1))).await;
@@ -73,7 +73,10 @@ async fn changing_a_non_resident_record_does_not_wait_for_orders_queued_in_redis
     resident.change(lock(keys[0], 2)).await.unwrap();
     let delivery = Change::new(keys[1], Operation::Add, quantity(1));
     resident.change(delivery).await.unwrap();
-    assert_eq!(explained(&backend.store, keys[0]).await.log.entries, 0);
+    assert_eq!(
+        reconciled_audit(&backend.store, keys[0]).await.log.entries,
+        0
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -83,7 +86,7 @@ async fn a_stock_take_keeps_all_its_records_blocked_in_redis_until_it_ends() {
     let resident = open_lagging(&backend, &redis).await;
     let mut keys = make_many(&resident, 3, 10).await;
     keys.sort_unstable();
-    let kept_out = sync_kept_out(&redis).await;
+    let kept_out = pause_sync(&redis).await;
     for key in &keys[..2] {
         resident.change(lock(*key, 1)).await.unwrap();
     }

@@ -8,7 +8,7 @@ use testkit::{PATIENCE, RedisServer};
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
-use crate::support::resident::{ORDERS, open, sync_kept_out};
+use crate::support::resident::{ORDERS, open, pause_sync};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_queued_order_that_the_database_rejects_is_set_aside_and_others_continue() {
@@ -25,7 +25,7 @@ async fn a_queued_order_that_the_database_rejects_is_set_aside_and_others_contin
     for key in [bad, good] {
         resident.change(lock(key, 1)).await.unwrap();
     }
-    let kept_out = sync_kept_out(&redis).await;
+    let kept_out = pause_sync(&redis).await;
     let requests = [
         vec![lock(bad, 3)],
         vec![lock(bad, 1), lock(good, 1)],
@@ -36,7 +36,7 @@ async fn a_queued_order_that_the_database_rejects_is_set_aside_and_others_contin
         resident.apply(request.clone()).await.unwrap();
     }
     let sql = "UPDATE product_stocks SET stock = 3, available_stock = 2 WHERE variant_id = ";
-    backend.by_hand(&format!("{sql}{}", bad.variant_id)).await;
+    backend.run_sql(&format!("{sql}{}", bad.variant_id)).await;
     drop(kept_out);
     resident.settle(PATIENCE).await.unwrap();
 
@@ -62,7 +62,7 @@ async fn a_queued_order_that_the_database_rejects_is_set_aside_and_others_contin
         assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
     }
     assert_eq!(
-        records::explained(backend.store.as_ref(), good)
+        records::reconciled_audit(backend.store.as_ref(), good)
             .await
             .record
             .levels
@@ -91,7 +91,7 @@ async fn an_unreadable_entry_of_the_order_stream_is_set_aside_and_others_continu
     resident.change(lock(key, 1)).await.unwrap();
     resident.settle(PATIENCE).await.unwrap();
     assert_eq!(
-        records::explained(backend.store.as_ref(), key)
+        records::reconciled_audit(backend.store.as_ref(), key)
             .await
             .record
             .version,

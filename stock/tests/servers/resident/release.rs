@@ -45,7 +45,7 @@ async fn other_repositories_reject_changes_to_a_resident_record_until_its_releas
             "the version is the one that was written last"
         );
         assert_eq!(resident.release_all().await.unwrap(), 1);
-        let audit = records::explained(backend.store.as_ref(), key).await;
+        let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
         assert_eq!(
             (audit.record.version, audit.record.levels),
             (5, after.levels)
@@ -92,7 +92,7 @@ async fn releasing_a_resident_record_during_a_sale_loses_and_duplicates_no_order
     }
     buyers.join_all().await;
     both[0].settle(PATIENCE).await.unwrap();
-    let audit = records::explained(backend.store.as_ref(), key).await;
+    let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
     assert_eq!(
         (audit.record.version, audit.record.levels.locked()),
         (320, 320)
@@ -136,7 +136,7 @@ async fn stock_takes_and_mixed_batches_during_a_sale_lose_no_resident_order() {
     }
     buyers.join_all().await;
     both[0].settle(PATIENCE).await.unwrap();
-    let audit = records::explained(backend.store.as_ref(), key).await;
+    let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
     assert_eq!(
         (audit.record.levels.locked(), audit.record.levels.stock()),
         (320, 1_000)

@@ -23,7 +23,7 @@ async fn assert_refused(resident: &Resident, request: Request, code: &str) {
 async fn locked(resident: &Resident, key: StockKey) -> u64 {
     resident.settle(PATIENCE).await.unwrap();
     assert_eq!(resident.refused().await.unwrap(), []);
-    let audit = records::explained(resident.store(), key).await;
+    let audit = records::reconciled_audit(resident.store(), key).await;
     audit.record.levels.locked()
 }
 

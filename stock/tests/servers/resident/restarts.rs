@@ -10,7 +10,7 @@ use testkit::{PATIENCE, RedisServer, Reply, Restart};
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
-use crate::support::resident::{hash, open, open_lagging, sync_kept_out};
+use crate::support::resident::{hash, open, open_lagging, pause_sync};
 
 /// Written orders stay. The others are lost, and their units are sold again. Redis sells only units
 /// that the database has.
@@ -25,7 +25,7 @@ async fn a_redis_restart_without_data_loses_only_the_unwritten_resident_orders()
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 4)).await.unwrap();
     resident.settle(PATIENCE).await.unwrap();
-    let kept_out = sync_kept_out(&redis).await;
+    let kept_out = pause_sync(&redis).await;
     let unwritten = Request::one(lock(key, 3)).id(RequestId::make());
     resident.apply(unwritten.clone()).await.unwrap();
     redis.restart(Restart::Empty).await.unwrap();
@@ -43,7 +43,9 @@ async fn a_redis_restart_without_data_loses_only_the_unwritten_resident_orders()
         "it was lost, so it is decided anew: {error:?}"
     );
     resident.settle(PATIENCE).await.unwrap();
-    let record = records::explained(backend.store.as_ref(), key).await.record;
+    let record = records::reconciled_audit(backend.store.as_ref(), key)
+        .await
+        .record;
     assert_eq!((record.version, record.levels), (2, after.levels));
 }
 
@@ -72,7 +74,7 @@ async fn a_redis_restart_with_its_data_loses_no_resident_order() {
             .unwrap()
     };
     let before = epoch().await;
-    let kept_out = sync_kept_out(&redis).await;
+    let kept_out = pause_sync(&redis).await;
     let unwritten = Request::one(lock(key, 3)).id(RequestId::make());
     let first = resident.apply(unwritten.clone()).await.unwrap();
     redis.restart(Restart::WithData).await.unwrap();
@@ -86,7 +88,9 @@ async fn a_redis_restart_with_its_data_loses_no_resident_order() {
     assert_eq!(after.levels.available(), 0);
     assert_ne!(epoch().await, before);
     resident.settle(PATIENCE).await.unwrap();
-    let record = records::explained(backend.store.as_ref(), key).await.record;
+    let record = records::reconciled_audit(backend.store.as_ref(), key)
+        .await
+        .record;
     assert_eq!((record.version, record.levels), (3, after.levels));
 }
 
@@ -106,7 +110,7 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 1)).await.unwrap();
     resident.settle(PATIENCE).await.unwrap();
-    let kept_out = sync_kept_out(&redis).await;
+    let kept_out = pause_sync(&redis).await;
     let pending = Request::one(lock(key, 2)).id(RequestId::make());
     let first = resident.apply(pending.clone()).await.unwrap();
     let backup = Backup::of(&redis).await;
@@ -134,7 +138,7 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
         );
     }
     resident.settle(PATIENCE).await.unwrap();
-    let audit = records::explained(backend.store.as_ref(), key).await;
+    let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
     assert_eq!((audit.record.levels, audit.log.entries), (after.levels, 4));
     assert!(resident.refused().await.unwrap().is_empty());
     assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());

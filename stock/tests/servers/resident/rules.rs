@@ -211,6 +211,6 @@ async fn same_answers(resident: &Arc<Resident>, rows: &RowLock, all: &[Asked]) {
         if let Some(both) = resident.reconcile(key).await.unwrap() {
             assert!(both.agrees(), "{both:?}");
         }
-        records::explained(resident.store().as_ref(), key).await;
+        records::reconciled_audit(resident.store().as_ref(), key).await;
     }
 }

@@ -9,7 +9,7 @@ use testkit::{PATIENCE, RedisServer, Reply, eventually};
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
-use crate::support::resident::{ORDERS, hash, open, sync_kept_out};
+use crate::support::resident::{ORDERS, hash, open, pause_sync};
 
 /// The sync task dies after the database got an order, and before Redis knows it. The next task
 /// must not write it again.
@@ -46,7 +46,7 @@ async fn no_order_is_written_twice_if_the_sync_task_dies_after_its_commit() {
         let after = second.change(lock(key, 1)).await.unwrap();
         assert_eq!(after.levels.locked(), 21);
         second.settle(PATIENCE).await.unwrap();
-        let audit = records::explained(backend.store.as_ref(), key).await;
+        let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
         assert_eq!(
             (
                 audit.record.version,
@@ -103,7 +103,9 @@ async fn a_retried_resident_order_is_applied_once_even_if_redis_forgot_its_id() 
         .unwrap();
     both[1].apply(small).await.unwrap();
     both[1].settle(PATIENCE).await.unwrap();
-    let record = records::explained(backend.store.as_ref(), key).await.record;
+    let record = records::reconciled_audit(backend.store.as_ref(), key)
+        .await
+        .record;
     assert_eq!((record.version, record.levels.locked()), (3, 7));
     assert_eq!(
         both[0].get(key).await.unwrap(),
@@ -176,7 +178,7 @@ async fn reconcile_detects_values_changed_by_hand_in_redis_or_the_database() {
     );
     resident.change(lock(key, 2)).await.unwrap();
     resident.settle(PATIENCE).await.unwrap();
-    let kept_out = sync_kept_out(&redis).await;
+    let kept_out = pause_sync(&redis).await;
     resident.change(lock(key, 1)).await.unwrap();
     let agrees = async || {
         let both = resident.reconcile(key).await.unwrap().unwrap();
@@ -208,7 +210,7 @@ async fn reconcile_detects_values_changed_by_hand_in_redis_or_the_database() {
     let by_hand = async |units: &str| {
         let set = format!("stock = stock {units}, available_stock = available_stock {units}");
         backend
-            .by_hand(&format!(
+            .run_sql(&format!(
                 "UPDATE product_stocks SET {set} WHERE variant_id = {}",
                 key.variant_id
             ))
@@ -268,7 +270,7 @@ async fn a_full_backlog_rejects_orders_as_overloaded_and_is_written_on_close() {
         .await
         .unwrap();
     let key = records::make(&resident, 100).await;
-    let kept_out = sync_kept_out(&redis).await;
+    let kept_out = pause_sync(&redis).await;
     for _ in 0..10 {
         resident.change(lock(key, 1)).await.unwrap();
     }
@@ -277,7 +279,7 @@ async fn a_full_backlog_rejects_orders_as_overloaded_and_is_written_on_close() {
     drop(kept_out);
     resident.close(PATIENCE).await.unwrap();
     assert_eq!(
-        records::explained(backend.store.as_ref(), key)
+        records::reconciled_audit(backend.store.as_ref(), key)
             .await
             .record
             .version,

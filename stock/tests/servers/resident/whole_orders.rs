@@ -9,7 +9,7 @@ use testkit::RedisServer;
 
 use crate::support::backends::Backend;
 use crate::support::records::{
-    explained, fresh_order, levels_of, lock, lock_lines, make, make_in_warehouses, quantity,
+    fresh_order, levels_of, lock, lock_lines, make, make_in_warehouses, quantity, reconciled_audit,
     seconds,
 };
 use crate::support::resident::open_lagging;
@@ -26,7 +26,7 @@ async fn an_order_still_queued_in_redis_can_be_paid_and_its_record_stays_residen
     let (key, order) = (make(&resident, 10).await, fresh_order());
     let place = OrderRequest::new(order.clone(), lock_lines(&[(key, 2)]));
     resident.apply_order(place).await.unwrap();
-    assert_eq!(explained(&backend.store, key).await.log.entries, 0);
+    assert_eq!(reconciled_audit(&backend.store, key).await.log.entries, 0);
 
     let paid = resident
         .apply_order(OrderRequest::new(order, Verb::Reserve))
@@ -71,6 +71,6 @@ async fn a_request_that_redis_cannot_queue_moves_its_record_back_to_the_database
             .unwrap();
         assert!(!is_resident(&backend, key).await, "{verb:?}");
     }
-    let levels = explained(&backend.store, key).await.record.levels;
+    let levels = reconciled_audit(&backend.store, key).await.record.levels;
     assert_eq!((levels.stock(), levels.locked()), (100, 9));
 }

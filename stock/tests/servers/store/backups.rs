@@ -53,7 +53,7 @@ async fn creating_a_record_gives_outcome_unknown_if_the_connection_breaks_at_com
             .await
     });
     let commits = "SELECT 1 FROM information_schema.processlist WHERE info = 'COMMIT'";
-    eventually(async || !backend.by_hand(commits).await.is_empty()).await;
+    eventually(async || !backend.run_sql(commits).await.is_empty()).await;
     // The store cannot search for the record either.
     proxy.set(testkit::Mode::BlackHole);
     proxy.reset_connections();

@@ -22,7 +22,7 @@ async fn fills_up_on_mariadb(over: impl Fn(&Backend) -> Arc<dyn StockRepository>
     let repository = over(&backend);
     let key = records::make(repository.as_ref(), 100_000).await;
     let answered = fill(repository.as_ref(), key, 200).await;
-    let audit = records::explained(backend.store.as_ref(), key).await;
+    let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
     assert_eq!(
         (audit.record.version, audit.record.levels.locked()),
         (answered, answered)

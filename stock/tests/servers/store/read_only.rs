@@ -57,7 +57,7 @@ async fn changes_fail_with_store_read_only_once_the_database_turns_read_only() {
         assert_eq!(error.code(), "store_read_only", "{error:?}");
     }
     assert_eq!(
-        records::explained(backend.store.as_ref(), key)
+        records::reconciled_audit(backend.store.as_ref(), key)
             .await
             .record
             .version,
@@ -72,7 +72,7 @@ async fn an_open_transaction_does_not_commit_once_the_database_turns_read_only()
     let key = records::make(backend.row_lock().as_ref(), 10).await;
     let mut transaction = backend.store.begin().await.unwrap();
     transaction.lock_rows(&[key]).await.unwrap();
-    backend.by_hand("SET GLOBAL read_only = 1").await;
+    backend.run_sql("SET GLOBAL read_only = 1").await;
     let error = transaction.commit().await.unwrap_err();
     assert_eq!(error.code(), "store_read_only", "{error:?}");
 }
@@ -88,7 +88,7 @@ async fn a_write_that_waits_for_a_lock_fails_once_the_database_turns_read_only()
         .unwrap();
     let switch_over = async {
         let waiting = "SELECT id FROM information_schema.processlist WHERE info LIKE 'UPDATE%'";
-        eventually(async || !backend.by_hand(waiting).await.is_empty()).await;
+        eventually(async || !backend.run_sql(waiting).await.is_empty()).await;
         let demote = "SET GLOBAL read_only = 1; UNLOCK TABLES";
         operator.execute(demote).await.unwrap();
     };

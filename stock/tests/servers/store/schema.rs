@@ -24,10 +24,10 @@ async fn migrating_fails_on_a_schema_that_needs_a_newer_program_version() {
 async fn a_migration_blocked_by_a_long_transaction_succeeds_on_the_next_attempt() {
     let backend = Backend::mariadb().await;
     backend
-        .by_hand("ALTER TABLE stock_holds DROP COLUMN lapsed")
+        .run_sql("ALTER TABLE stock_holds DROP COLUMN lapsed")
         .await;
     backend
-        .by_hand("DELETE FROM _sqlx_migrations WHERE version = 5")
+        .run_sql("DELETE FROM _sqlx_migrations WHERE version = 5")
         .await;
     let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();
     backup
@@ -37,7 +37,7 @@ async fn a_migration_blocked_by_a_long_transaction_succeeds_on_the_next_attempt(
     backend.store.migrate().await.unwrap_err();
     backup.close().await.unwrap();
     backend.store.migrate().await.unwrap();
-    backend.by_hand("SELECT lapsed FROM stock_holds").await;
+    backend.run_sql("SELECT lapsed FROM stock_holds").await;
 }
 
 #[tokio::test]
@@ -45,10 +45,10 @@ async fn an_unfinished_migration_stops_only_the_versions_that_need_it() {
     let backend = Backend::mariadb().await;
     let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
                  VALUES (9999, 'later', FALSE, '', -1)";
-    backend.by_hand(newer).await;
+    backend.run_sql(newer).await;
     backend.store.migrate().await.unwrap();
     backend
-        .by_hand("UPDATE _sqlx_migrations SET success = FALSE WHERE version = 5")
+        .run_sql("UPDATE _sqlx_migrations SET success = FALSE WHERE version = 5")
         .await;
     let error = backend.store.check_schema().await.unwrap_err();
     assert!(

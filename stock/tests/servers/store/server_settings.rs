@@ -72,7 +72,7 @@ async fn confirmed_changes_survive_a_database_restart_with_unusual_server_defaul
     backend.server().restart().await.unwrap();
     for key in keys {
         assert_eq!(
-            records::explained(backend.store.as_ref(), key)
+            records::reconciled_audit(backend.store.as_ref(), key)
                 .await
                 .record
                 .version,
@@ -110,7 +110,7 @@ async fn a_retry_is_recognised_even_if_the_server_disables_unique_checks() {
     }
     // Takes all of the server's memory.
     backend
-        .by_hand("CREATE TABLE others AS SELECT seq, REPEAT('x', 8000) FROM seq_1_to_2000")
+        .run_sql("CREATE TABLE others AS SELECT seq, REPEAT('x', 8000) FROM seq_1_to_2000")
         .await;
     for request in &requests[..20] {
         assert!(

@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::support::demo::{
-    Playing, articles, assert_only_the_first_oversold, assert_says, demo, everything, figure,
+    Playing, assert_only_the_first_oversold, assert_says, demo, figure, sale_items,
+    stdout_and_stderr,
 };
 use crate::support::http::http_client;
 
@@ -34,7 +35,7 @@ async fn the_demo_sells_out_articles_in_turn_and_enforces_the_purchase_limit() {
     playing.says("SNEAKER-GREEN: ").await;
     let output = playing.end().await;
     assert_only_the_first_oversold(&output);
-    let sold = articles(&output, "Protected");
+    let sold = sale_items(&output, "Protected");
     let sold: Vec<_> = sold.iter().map(|it| (&*it.sku, it.sold)).collect();
     assert_eq!(
         sold[..2],
@@ -92,7 +93,12 @@ async fn the_demo_fails_if_it_finds_locked_units_that_belong_to_no_buyer() {
     let lock = order.lock([(sku.as_str().unwrap(), 100)]);
     lock.request_id("stray").await.unwrap();
     let output = playing.end().await;
-    assert_eq!(output.status.code(), Some(1), "{}", everything(&output));
+    assert_eq!(
+        output.status.code(),
+        Some(1),
+        "{}",
+        stdout_and_stderr(&output)
+    );
     assert_says(
         &output,
         &["locked units of DEMO-", "no buyer is waiting for them"],
@@ -183,7 +189,12 @@ async fn the_demo_exits_with_1_if_interrupted_before_the_protected_sale() {
     let playing = Playing::start();
     playing.says("First unprotected").await;
     let output = playing.end().await;
-    assert_eq!(output.status.code(), Some(1), "{}", everything(&output));
+    assert_eq!(
+        output.status.code(),
+        Some(1),
+        "{}",
+        stdout_and_stderr(&output)
+    );
     assert_says(&output, &["stopped before the protected sale started"]);
 }
 

@@ -42,7 +42,7 @@ async fn an_import_dry_run_lists_the_planned_changes_and_applies_none() {
     let said = shop.import("sku,stock\nA,1\n", &[]).await;
     said.is(0, "line 2: create `A` in warehouse 0 with 1");
     let export = shop.run(&["export"]).await;
-    export.complains("stock: stock.db does not exist", "DATABASE_URL");
+    export.has_error("stock: stock.db does not exist", "DATABASE_URL");
 
     shop.apply("sku,stock\nA,1\nB,2\nC,3\n").await;
     let said = shop.import("sku,stock\nA,5\nB,2\nC,\nD,0\n", &[]).await;
@@ -65,8 +65,8 @@ async fn an_invalid_row_stops_the_whole_import_unless_skip_invalid_is_set() {
         1,
         "nothing is applied: correct the invalid rows, or add --skip-invalid",
     )
-    .complains("invalid: line 1002, column `stock`, value `10.55`", "whole")
-    .complains(
+    .has_error("invalid: line 1002, column `stock`, value `10.55`", "whole")
+    .has_error(
         "invalid: line 1003, column `stock`, value `many`",
         "not a number",
     );
@@ -75,7 +75,7 @@ async fn an_invalid_row_stops_the_whole_import_unless_skip_invalid_is_set() {
     let skip = ["--apply", "--skip-invalid"];
     let damaged = [file.as_bytes(), b"D\xFF,1\n"].concat();
     let said = shop.import(damaged, &skip).await;
-    said.complains("stock: file.csv: line 1004", "the text is not UTF-8");
+    said.has_error("stock: file.csv: line 1004", "the text is not UTF-8");
     let said = shop.import(&file, &skip).await;
     said.is(1, "1000 created, 0 reset, 0 unchanged, 2 invalid");
 }
@@ -85,7 +85,7 @@ async fn an_import_lists_the_warehouse_names_that_need_a_number() {
     let file = "sku,location,stock\nA,north,1.5\nB,Berlin Ost,1\nC,north,1\n";
     let said = Shop::sqlite().import(file, &[]).await;
     said.is(1, "0 to create, 0 to reset, 0 unchanged, 3 invalid")
-        .complains(
+        .has_error(
             "these warehouses need a number: `north`, `Berlin Ost`.",
             "--warehouse north=0 --warehouse 'Berlin Ost=1'",
         );
@@ -97,7 +97,7 @@ async fn an_import_with_warehouse_names_fails_without_a_warehouse_column() {
     let said = Shop::sqlite()
         .import("sku,Lager,stock\nA,Berlin,1\n", &flags)
         .await;
-    said.complains("stock: file.csv: line 1", "--column warehouse=HEADER");
+    said.has_error("stock: file.csv: line 1", "--column warehouse=HEADER");
 }
 
 #[tokio::test]
@@ -110,19 +110,19 @@ async fn an_import_rejects_rows_that_disagree_about_the_same_record() {
     assert_eq!(shop.levels().await, levels(&[("OLD", 1)]));
     let said = shop.import(file, &["--apply", "--skip-invalid"]).await;
     said.is(1, "1 created, 0 reset, 0 unchanged, 1 repeated, 8 invalid")
-        .complains(
+        .has_error(
             "invalid: line 4, column `stock`, value `1`",
             "line 5 has the same record",
         )
-        .complains(
+        .has_error(
             "invalid: line 7, column `stock`, value `4`",
             "line 6 has the same record",
         )
-        .complains(
+        .has_error(
             "invalid: line 9, column `variant_id`",
             "line 8 gives this SKU another",
         )
-        .complains(
+        .has_error(
             "invalid: line 10, column `sku`",
             "line 11 gives this variant another",
         );
@@ -138,19 +138,19 @@ async fn an_import_rejects_rows_that_contradict_the_database_or_have_committed_u
         007,2,,1,0\n7,1,,1,0\n007,1,6,1,0\nNEW,,,9,2\n007,,,1,1\n";
     let said = shop.import(file, &[]).await;
     said.is(1, "0 to create, 0 to reset, 1 unchanged, 4 invalid")
-        .complains(
+        .has_error(
             "invalid: line 2, column `variant_id`",
             "belongs to variant 1",
         )
-        .complains(
+        .has_error(
             "invalid: line 3, column `sku`",
             "variant 1 has the SKU `007`",
         )
-        .complains(
+        .has_error(
             "invalid: line 4, column `product_id`",
             "belongs to product 5",
         )
-        .complains(
+        .has_error(
             "invalid: line 5, column `Committed (not editable)`, value `2`",
             "on sale again",
         );
@@ -164,10 +164,10 @@ async fn an_import_warns_about_new_skus_and_ids_that_look_damaged() {
         "sku,variant_id,stock\n7,,1\nTEE,,1\ncap,,1\nCap,,1\nTee,,1\n,123456789012345000,1\n";
     let said = shop.apply(file).await;
     said.is(0, "5 created, 0 reset, 1 unchanged")
-        .complains("warning: line 2, column `sku`, value `7`", "from `007`")
-        .complains("warning: line 3, column `sku`, value `TEE`", "from `Tee`")
-        .complains("warning: line 5, column `sku`, value `Cap`", "in line 4")
-        .complains("warning: line 7, column `variant_id`", "rounded");
+        .has_error("warning: line 2, column `sku`, value `7`", "from `007`")
+        .has_error("warning: line 3, column `sku`, value `TEE`", "from `Tee`")
+        .has_error("warning: line 5, column `sku`, value `Cap`", "in line 4")
+        .has_error("warning: line 7, column `variant_id`", "rounded");
     assert_eq!(said.errors.lines().count(), 4, "{said:#?}");
 }
 
@@ -193,7 +193,7 @@ async fn a_stock_take_that_is_imported_twice_writes_once() {
     assert_eq!(export, format!("{header}\nA,1,0,1,10,10,0,0,\n"));
     shop.apply(&export)
         .await
-        .complains("warning: no row has a quantity", "--column");
+        .has_error("warning: no row has a quantity", "--column");
 
     let file = counted(&export, &[("A", 8)]);
     shop.apply(&file)
@@ -292,11 +292,11 @@ async fn a_stock_take_with_a_renamed_count_column_does_not_restore_shipped_units
     inventory.close().await;
 
     let said = shop.apply(&file).await;
-    said.complains("stock: file.csv: line 1: `Gezählt`", "--column quantity=");
+    said.has_error("stock: file.csv: line 1: `Gezählt`", "--column quantity=");
     let flags = ["--apply", "--column", "quantity=Gezählt"];
     let said = shop.import(&file, &flags).await;
     said.is(1, "0 created, 1 reset, 0 unchanged, 1 refused")
-        .complains("refused: line 2, column `stock`", "a stock of 8");
+        .has_error("refused: line 2, column `stock`", "a stock of 8");
     let said = shop
         .import("SKU,On hand (current),Gezählt\nA,10,10\n", &flags)
         .await;
@@ -309,7 +309,7 @@ async fn an_import_rejects_a_number_that_spills_into_a_column_without_a_header()
     let file = "sku,stock,\nA,1,000\nB,2,\nC,3\n";
     let said = Shop::sqlite().import(file, &[]).await;
     said.is(1, "2 to create, 0 to reset, 0 unchanged, 1 invalid")
-        .complains("invalid: line 2", "is in a column without a header");
+        .has_error("invalid: line 2", "is in a column without a header");
 }
 
 #[tokio::test]
@@ -317,16 +317,16 @@ async fn an_import_dry_run_and_an_export_do_not_migrate_the_database() {
     let backend = Backend::sqlite().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
     shop.apply("sku,stock\nA,1\n").await;
-    backend.by_hand("DROP TABLE stock_skus").await;
+    backend.run_sql("DROP TABLE stock_skus").await;
     backend
-        .by_hand("DELETE FROM _sqlx_migrations WHERE version = 7")
+        .run_sql("DELETE FROM _sqlx_migrations WHERE version = 7")
         .await;
     let dry_run = shop.import("sku,stock\nA,2\n", &[]).await;
     for said in [dry_run, shop.run(&["export"]).await] {
-        said.complains("stock: the tables of", "`stock migrate`");
+        said.has_error("stock: the tables of", "`stock migrate`");
     }
     let migrated = "SELECT COUNT(*) FROM _sqlx_migrations WHERE version = 7";
-    assert_eq!(backend.by_hand(migrated).await, [Some(0)]);
+    assert_eq!(backend.run_sql(migrated).await, [Some(0)]);
 }
 
 #[tokio::test]
@@ -342,12 +342,12 @@ async fn an_import_dry_run_and_an_export_do_not_unlock_expired_holds() {
     lock.expires_in(Duration::from_secs(3_600)).await.unwrap();
     inventory.close().await;
     backend
-        .by_hand("UPDATE stock_holds SET expires_at = created_at")
+        .run_sql("UPDATE stock_holds SET expires_at = created_at")
         .await;
 
     let said = shop.import(&file, &[]).await;
     said.is(0, "0 to create, 0 to reset, 1000 unchanged");
     shop.export().await;
     let locked = "SELECT SUM(locked_stock) FROM product_stocks";
-    assert_eq!(backend.by_hand(locked).await, [Some(2)]);
+    assert_eq!(backend.run_sql(locked).await, [Some(2)]);
 }

@@ -76,7 +76,7 @@ async fn service_whose_changes_fail(format: &str) -> (Backend, Service) {
     Client::new(service.url()).make(1, 5).await;
     let trigger = "CREATE TRIGGER closed BEFORE INSERT ON product_stock_logs
         BEGIN SELECT RAISE(ABORT, 'the log is closed'); END";
-    backend.by_hand(trigger).await;
+    backend.run_sql(trigger).await;
     (backend, service)
 }
 

@@ -65,7 +65,7 @@ async fn requests_finish_and_apply_at_most_once_despite_panics_and_lock_node_out
         );
     }
     for key in keys {
-        records::explained(backend.store.as_ref(), key).await;
+        records::reconciled_audit(backend.store.as_ref(), key).await;
     }
 }
 
@@ -132,7 +132,7 @@ async fn a_panic_in_a_transaction_fails_its_request_and_later_requests_succeed()
     }
     for key in keys {
         assert_eq!(
-            records::explained(backend.store.as_ref(), key)
+            records::reconciled_audit(backend.store.as_ref(), key)
                 .await
                 .log
                 .entries,

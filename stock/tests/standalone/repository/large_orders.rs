@@ -11,7 +11,7 @@ use crate::support::records::{fresh_order, lock, lock_lines, seconds};
 async fn an_order_locks_at_most_500_records_and_moves_at_most_1000() {
     let backend = Backend::sqlite().await;
     backend
-        .by_hand(
+        .run_sql(
             "WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 1000) \
              INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock) \
              SELECT 1, i, 0, 9, 9 FROM n",

@@ -106,7 +106,7 @@ async fn closing_the_repository_settles_pending_requests_and_releases_its_locks(
             .all(|error| error.code() == "overloaded")
     );
     assert_eq!(
-        records::explained(backend.store.as_ref(), key)
+        records::reconciled_audit(backend.store.as_ref(), key)
             .await
             .record
             .version,

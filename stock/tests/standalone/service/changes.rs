@@ -93,7 +93,7 @@ async fn a_long_poll_of_the_feed_returns_when_the_next_change_happens() {
     let path = after(&client.get("/v1/changes").await.ok());
 
     let waiting = tokio::spawn(async move { client.get(&format!("{path}&wait=60")).await.ok() });
-    running.client.until_under_way(1).await;
+    running.client.until_in_flight(1).await;
     add(&running.client, 1).await;
     // The limit is below the 60 s after which the wait ends by itself.
     let list = tokio::time::timeout(Duration::from_secs(40), waiting)
@@ -149,7 +149,7 @@ async fn the_feeds_event_stream_resumes_after_last_event_id() {
     let (found, id) = events(&client, Some(&newest), 1).await;
     assert_eq!(found, [(1, 1)]);
     let later = tokio::spawn(async move { events(&client, Some(&id), 2).await.0 });
-    running.client.until_under_way(0).await;
+    running.client.until_in_flight(0).await;
     add(&running.client, 1).await;
     add(&running.client, 1).await;
     assert_eq!(later.await.unwrap(), [(1, 2), (1, 3)]);

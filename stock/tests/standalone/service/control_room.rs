@@ -200,7 +200,7 @@ async fn metrics_count_a_request_id_conflict_as_refused_and_a_503_as_failed() {
     lock("first", 1).await.ok();
     lock("first", 2).await.is_problem(409, "request_conflict");
     let make_resident = "UPDATE product_stocks SET resident_epoch = 1, resident_sequence = 0";
-    backend.by_hand(make_resident).await;
+    backend.run_sql(make_resident).await;
     lock("second", 1).await.is_problem(503, "resident");
     for outcome in ["done", "refused", "failed"] {
         let name = format!("stock_requests_total{{outcome=\"{outcome}\"}}");

@@ -25,7 +25,7 @@ async fn after_the_whole_log_is_pruned_only_an_up_to_date_feed_cursor_works() {
 async fn an_open_sqlite_write_transaction_does_not_block_the_feed() {
     let mut shop = Followed::open(Backend::sqlite().await).await;
     shop.add(2).await;
-    let stopped = shop.under_way(1).await;
+    let stopped = shop.uncommitted_changes(1).await;
     assert_eq!(shop.next().await, [(2, 1)]);
     stopped.commit().await.unwrap();
     assert_eq!(shop.next().await, [(1, 1)]);

@@ -33,7 +33,7 @@ async fn an_instance_on_a_newer_schema_stays_ready_and_reports_degraded() {
     assert!(figures().await.contains("\nstock_schema_is_newer 0\n"));
     let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
                  VALUES (9999, 'colours', TRUE, '', 0)";
-    backend.by_hand(newer).await;
+    backend.run_sql(newer).await;
     let ready = client
         .until_readyz_contains(r#""status":"degraded""#)
         .await
@@ -100,7 +100,7 @@ async fn http_metrics_count_by_route_status_and_error_code_with_bounded_labels()
         let client = client.clone();
         tokio::spawn(async move { client.change(1, "lock", json!({"quantity": 1})).await })
     };
-    client.until_under_way(1).await;
+    client.until_in_flight(1).await;
     client
         .change(1, "lock", json!({"quantity": 1}))
         .await

@@ -86,7 +86,7 @@ async fn requests_with_slow_bodies_count_towards_the_queue_limit() {
         stream.write_all(head.as_bytes()).await.unwrap();
         slow.push(stream);
     }
-    running.client.until_under_way(2).await;
+    running.client.until_in_flight(2).await;
     running
         .client
         .change(1, "lock", json!({"quantity": 1}))
@@ -159,7 +159,7 @@ async fn writes_beyond_the_queue_limit_get_503_while_reads_still_succeed() {
             tokio::spawn(async move { client.change(1, "lock", json!({"quantity": 1})).await })
         })
         .collect();
-    client.until_under_way(3).await;
+    client.until_in_flight(3).await;
     client
         .change(1, "lock", json!({"quantity": 1}))
         .await

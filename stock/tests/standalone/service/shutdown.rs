@@ -19,7 +19,7 @@ async fn shutdown_finishes_requests_in_flight_and_rejects_new_connections() {
         let client = client.clone();
         tokio::spawn(async move { client.change(1, "lock", json!({"quantity": 2})).await })
     };
-    client.until_under_way(1).await;
+    client.until_in_flight(1).await;
     let service = running.service.take().unwrap();
     let address = service.address();
     let closing = tokio::spawn(service.close());

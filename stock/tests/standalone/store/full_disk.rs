@@ -34,11 +34,11 @@ pub(crate) async fn fill(repository: &dyn StockRepository, key: StockKey, at_onc
 async fn writes_to_a_full_sqlite_file_fail_and_work_again_once_space_is_freed() {
     let backend = Backend::sqlite().await;
     let key = records::make(backend.row_lock().as_ref(), 100_000).await;
-    backend.by_hand("CREATE TABLE filler (x)").await;
+    backend.run_sql("CREATE TABLE filler (x)").await;
     let fill_it = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100) \
                    INSERT INTO filler SELECT randomblob(4000) FROM n";
-    backend.by_hand(fill_it).await;
-    let pages = u32::try_from(backend.by_hand("PRAGMA page_count").await[0].unwrap()).unwrap();
+    backend.run_sql(fill_it).await;
+    let pages = u32::try_from(backend.run_sql("PRAGMA page_count").await[0].unwrap()).unwrap();
     let path = backend.url.strip_prefix("sqlite:").unwrap();
     let url = DatabaseUrl::Sqlite(SqliteUrl {
         max_pages: Some(pages + 5),
@@ -52,7 +52,7 @@ async fn writes_to_a_full_sqlite_file_fail_and_work_again_once_space_is_freed() 
     for repository in [&row_lock, &redlocked, &row_lock] {
         answered += fill(repository.as_ref(), key, 1).await;
     }
-    backend.by_hand("DROP TABLE filler").await;
+    backend.run_sql("DROP TABLE filler").await;
     for repository in [&row_lock, &redlocked] {
         repository
             .change(Change::new(key, Operation::Lock, records::quantity(1)))
@@ -60,7 +60,7 @@ async fn writes_to_a_full_sqlite_file_fail_and_work_again_once_space_is_freed() 
             .unwrap();
         answered += 1;
     }
-    let audit = records::explained(backend.store.as_ref(), key).await;
+    let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
     assert_eq!(
         (audit.record.version, audit.record.levels.locked()),
         (answered, answered)
@@ -76,20 +76,20 @@ async fn writes_work_again_after_sqlite_rolls_back_a_transaction_by_itself() {
     for repository in &repositories {
         let trigger = "CREATE TRIGGER ends BEFORE INSERT ON product_stock_logs \
                        BEGIN SELECT RAISE(ROLLBACK, 'out of luck'); END";
-        backend.by_hand(trigger).await;
+        backend.run_sql(trigger).await;
         for _ in 0..2 {
             let lock = Change::new(key, Operation::Lock, records::quantity(1));
             let error = repository.change(lock).await.unwrap_err();
             assert!(format!("{error:?}").contains("out of luck"), "{error:?}");
         }
-        backend.by_hand("DROP TRIGGER ends").await;
+        backend.run_sql("DROP TRIGGER ends").await;
         repository
             .change(Change::new(key, Operation::Lock, records::quantity(1)))
             .await
             .unwrap();
     }
     assert_eq!(
-        records::explained(backend.store.as_ref(), key)
+        records::reconciled_audit(backend.store.as_ref(), key)
             .await
             .record
             .version,

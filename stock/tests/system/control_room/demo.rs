@@ -30,7 +30,7 @@ async fn assert_sale_agrees_with_its_record(browser: &Browser) {
         window.compared = [sale.textContent, `sold ${sold} of`, `${unpaid} unpaid · ${left} left`];
         return row && unpaid !== '0';
     })()";
-    browser.becomes(IN_THE_DEMO, both).await;
+    browser.until_true(IN_THE_DEMO, both).await;
     let texts = browser.run("return window.compared").await;
     let [sale, sold, rest]: [String; 3] = serde_json::from_value(texts).unwrap();
     assert!(
@@ -45,7 +45,7 @@ async fn the_demo_page_shows_the_sale_first_and_its_buttons_kill_instances() {
         let (_demo, browser) = open(&["--stock", "2000"], size).await;
         let shows = async |selector: &str| {
             let found = format!("document.querySelector('{selector}')");
-            browser.becomes(IN_THE_DEMO, &found).await;
+            browser.until_true(IN_THE_DEMO, &found).await;
         };
         shows("#instances .writer").await;
         shows("#invitation:not([hidden])").await;
@@ -59,7 +59,7 @@ async fn the_demo_page_shows_the_sale_first_and_its_buttons_kill_instances() {
             "return document.documentElement.scrollWidth - document.documentElement.clientWidth";
         assert_eq!(browser.run(overflow).await, json!(0));
         assert_sale_agrees_with_its_record(&browser).await;
-        browser.picture(&format!("sale-{}", size.0)).await;
+        browser.save_screenshot(&format!("sale-{}", size.0)).await;
 
         let freeze =
             "document.querySelector('#nodes .up button[aria-label^=freeze]').click(); return null";
@@ -72,13 +72,13 @@ async fn the_demo_page_shows_the_sale_first_and_its_buttons_kill_instances() {
         let click = "document.querySelectorAll('#instances button[aria-label^=kill]').forEach((it) => it.click()); return null";
         browser.run(click).await;
         let two_are_down = "document.querySelectorAll('#instances .down').length >= 2";
-        browser.becomes(IN_THE_DEMO, two_are_down).await;
+        browser.until_true(IN_THE_DEMO, two_are_down).await;
         let invites_only_with_a_writer = "return document.querySelector('#invitation').hidden === \
                                           !document.querySelector('#instances .writer')";
         assert_eq!(browser.run(invites_only_with_a_writer).await, json!(true));
         browser.run(&click.replace("kill", "restart")).await;
         shows("#instances .forwarding").await;
-        assert_eq!(browser.complaints().await, Vec::<String>::new());
+        assert_eq!(browser.console_problems().await, Vec::<String>::new());
         browser.close().await;
     }
 }
@@ -88,16 +88,16 @@ async fn the_demo_page_flags_unlogged_changes_only_for_the_unprotected_record() 
     let (_demo, browser) = open(&["--stock", "2000"], DESKTOP).await;
     let blue_is_sold_out =
         "document.querySelector('#records').textContent.includes('SNEAKER-GREEN')";
-    browser.becomes(IN_THE_DEMO, blue_is_sold_out).await;
+    browser.until_true(IN_THE_DEMO, blue_is_sold_out).await;
     for (sku, has_notice) in [("SNEAKER-RED", true), ("SNEAKER-BLUE", false)] {
         browser.run("location.hash = '#/stock'; return null").await;
         let link = format!(
             "[...document.querySelectorAll('#view a')].find((it) => it.textContent === '{sku}')"
         );
-        browser.becomes(IN_THE_DEMO, &link).await;
+        browser.until_true(IN_THE_DEMO, &link).await;
         browser.run(&format!("{link}.click(); return null")).await;
         browser
-            .becomes(IN_THE_DEMO, "document.querySelector('#view .chart svg')")
+            .until_true(IN_THE_DEMO, "document.querySelector('#view .chart svg')")
             .await;
         let notice = browser
             .run("return document.querySelector('#unlogged') !== null")
@@ -116,7 +116,7 @@ async fn draws_the_control_room_picture_for_the_readme() {
     let failures = "['#instances .down', '#instances .writer', '#instances .forwarding', '#nodes .down']\
                     .every((it) => document.querySelector(it)) && document.querySelector('#throughput').dataset.seconds >= 20\
                     && parseFloat(document.querySelector('.sale:last-child .reserved').style.width) > 30";
-    browser.becomes(IN_THE_DEMO, failures).await;
+    browser.until_true(IN_THE_DEMO, failures).await;
     let picture = browser.page.screenshot().await.unwrap();
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/control-room.png");
     std::fs::write(path, picture).unwrap();

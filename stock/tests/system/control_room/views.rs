@@ -41,7 +41,7 @@ async fn shop() -> Running {
 async fn view(browser: &Browser, title: &str) -> String {
     let shown = "document.querySelector('#view:not([aria-busy]) h2')?.textContent";
     browser
-        .becomes(PATIENCE, &format!("{shown} === {}", json!(title)))
+        .until_true(PATIENCE, &format!("{shown} === {}", json!(title)))
         .await;
     let cells = "return [...document.querySelectorAll('#view :is(h3, p, dd, td)')]\
                  .map((cell) => cell.textContent.trim()).filter(Boolean).join(' ')";
@@ -81,10 +81,10 @@ async fn control_room_search_finds_records_by_sku_or_id_and_links_to_their_order
     browser.page.goto(&running.url("/")).await.unwrap();
     let nodes =
         "document.querySelector('#nodes-title').textContent.startsWith('In-process lock nodes')";
-    browser.becomes(PATIENCE, nodes).await;
+    browser.until_true(PATIENCE, nodes).await;
     let link = format!("#records a[href=\"#/stock/{SNOWFLAKE}/0\"]");
     let exact = format!("document.querySelector('{link}')?.textContent === 'MUG'");
-    browser.becomes(PATIENCE, &exact).await;
+    browser.until_true(PATIENCE, &exact).await;
 
     assert_eq!(
         search(&browser, " MUG ").await,
@@ -107,7 +107,9 @@ async fn control_room_search_finds_records_by_sku_or_id_and_links_to_their_order
     search(&browser, "SHO").await;
     click(&browser, "Show more").await;
     let rows = "document.querySelectorAll('#view tbody tr').length";
-    browser.becomes(PATIENCE, &format!("{rows} === 60")).await;
+    browser
+        .until_true(PATIENCE, &format!("{rows} === 60"))
+        .await;
     assert_has(
         &search(&browser, "mug").await,
         "No SKU, variant, product or order",
@@ -127,7 +129,7 @@ async fn control_room_search_finds_records_by_sku_or_id_and_links_to_their_order
         &format!("reset from 20 to 18 10 18 {REASON} DOC-7"),
     );
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelectorAll('#view .chart .level').length === 3",
         )
@@ -147,8 +149,10 @@ async fn control_room_search_finds_records_by_sku_or_id_and_links_to_their_order
     view(&browser, "All records").await;
     assert_eq!(browser.run(&format!("return {rows}")).await, json!(50));
     click(&browser, "Show more").await;
-    browser.becomes(PATIENCE, &format!("{rows} === 63")).await;
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    browser
+        .until_true(PATIENCE, &format!("{rows} === 63"))
+        .await;
+    assert_eq!(browser.console_problems().await, Vec::<String>::new());
     browser.close().await;
 }
 
@@ -194,8 +198,8 @@ async fn the_order_view_shows_shipped_returned_and_cancelled_units() {
         browser.run(fates).await,
         json!(["shipped", "returned", "cancelled"])
     );
-    browser.picture("finished-order").await;
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    browser.save_screenshot("finished-order").await;
+    assert_eq!(browser.console_problems().await, Vec::<String>::new());
 
     let address = running.url("/#/orders/46");
     browser.page.goto(&address).await.unwrap();
@@ -218,7 +222,7 @@ async fn each_control_room_view_fits_a_desktop_and_a_phone_without_sideways_scro
             browser.page.goto(&running.url(address)).await.unwrap();
             view(&browser, title).await;
             browser
-                .becomes(PATIENCE, "!document.querySelector('#view .chart:empty')")
+                .until_true(PATIENCE, "!document.querySelector('#view .chart:empty')")
                 .await;
             for theme in ["light", "dark"] {
                 browser
@@ -226,7 +230,9 @@ async fn each_control_room_view_fits_a_desktop_and_a_phone_without_sideways_scro
                         "document.documentElement.dataset.theme = '{theme}'"
                     ))
                     .await;
-                browser.picture(&format!("{name}-{width}-{theme}")).await;
+                browser
+                    .save_screenshot(&format!("{name}-{width}-{theme}"))
+                    .await;
             }
             let widths = "return [document.documentElement.scrollWidth, ...[...document\
                           .querySelectorAll('#view .scroll')].filter((it) => it.scrollWidth > it.clientWidth)\
@@ -237,7 +243,7 @@ async fn each_control_room_view_fits_a_desktop_and_a_phone_without_sideways_scro
                 "{name} scrolls sideways"
             );
         }
-        assert_eq!(browser.complaints().await, Vec::<String>::new());
+        assert_eq!(browser.console_problems().await, Vec::<String>::new());
         browser.close().await;
     }
 }
@@ -250,7 +256,7 @@ async fn a_control_room_deep_link_opens_its_view_after_login() {
     browser.page.goto(&running.url("/#/stock")).await.unwrap();
     let log_in = async |token: &str| {
         browser
-            .becomes(PATIENCE, "!document.querySelector('#login').hidden")
+            .until_true(PATIENCE, "!document.querySelector('#login').hidden")
             .await;
         let field = browser
             .page
@@ -261,14 +267,14 @@ async fn a_control_room_deep_link_opens_its_view_after_login() {
     };
     log_in("only-a-storefront").await;
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelector('#refused').textContent.includes('monitor')",
         )
         .await;
     log_in("the-whole-page-0").await;
     browser
-        .becomes(
+        .until_true(
             PATIENCE,
             "document.querySelector('#view-title')?.checkVisibility()",
         )

@@ -9,7 +9,7 @@ use crate::support::service::Client;
 #[tokio::test(flavor = "multi_thread")]
 async fn an_instance_starts_and_sells_on_a_galera_donor_node() {
     let backend = super::node().await;
-    backend.by_hand("SET GLOBAL wsrep_desync = ON").await;
+    backend.run_sql("SET GLOBAL wsrep_desync = ON").await;
     let state = "SHOW STATUS LIKE 'wsrep_local_state_comment'";
     let state = backend.database().query(state).await.unwrap();
     assert_eq!(state[0][1].as_deref(), Some("Donor/Desynced"));

@@ -8,7 +8,7 @@ use testkit::RedisServer;
 use crate::support::backends::Backend;
 use crate::support::buyers::{Buyer, Buyers, Tally, Wish};
 use crate::support::program::Service;
-use crate::support::records::{explained, make_many};
+use crate::support::records::{make_many, reconciled_audit};
 
 const LENGTH: Duration = Duration::from_secs(8);
 const BUYERS_OF_AN_INSTANCE: usize = 2;
@@ -60,7 +60,7 @@ impl Sale {
             let mut orders: Vec<_> = baskets.map(|basket| basket.id.clone()).collect();
             orders.sort();
 
-            let audit = explained(&backend.store, *key).await;
+            let audit = reconciled_audit(&backend.store, *key).await;
             assert_eq!(audit.record.levels.locked(), orders.len() as u64, "{key}");
             assert_eq!(audit.holds.locked, orders.len() as u64, "{key}");
             for table in ["product_stock_logs", "stock_holds"] {

@@ -109,7 +109,7 @@ async fn survives(
         .transactions_ended(LONGEST_SILENCE)
         .await
         .unwrap();
-    let audit = records::explained(store.as_ref(), key).await;
+    let audit = records::reconciled_audit(store.as_ref(), key).await;
     let locked = audit.record.levels.locked();
     assert!(
         (answered..=answered + unknown).contains(&locked),
@@ -179,10 +179,10 @@ async fn on_a_hung_database_only_a_commit_has_an_unknown_outcome() {
     tokio::time::resume();
     Outage::Hung.end(&backend).await;
     // In both cases, the log must explain the record.
-    let audit = records::explained(backend.store.as_ref(), key).await;
+    let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
     assert!(audit.record.version <= 1, "{audit:?}");
     assert_eq!(
-        records::explained(backend.store.as_ref(), other)
+        records::reconciled_audit(backend.store.as_ref(), other)
             .await
             .record
             .version,

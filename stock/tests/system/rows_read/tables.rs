@@ -52,7 +52,7 @@ impl Tables {
     pub(super) async fn mysql(rows: u64) -> Self {
         let backend = Backend::on(SqlServer::container_mysql9().await.unwrap()).await;
         let depth = format!("SET GLOBAL cte_max_recursion_depth = {rows}");
-        backend.by_hand(&depth).await;
+        backend.run_sql(&depth).await;
         Self::on_server(backend, rows, &recursive_numbers(rows)).await
     }
 
@@ -80,7 +80,7 @@ impl Tables {
     pub(super) async fn checkpoint(&self) {
         if self.is_file() {
             self.backend
-                .by_hand("PRAGMA wal_checkpoint(TRUNCATE)")
+                .run_sql("PRAGMA wal_checkpoint(TRUNCATE)")
                 .await;
         }
     }

@@ -58,7 +58,7 @@ async fn no_instance_starves_when_several_contend_for_one_record() {
     let counts = rush(&repositories, key).await;
     let all: u64 = counts.iter().sum();
     assert_eq!(
-        records::explained(backend.store.as_ref(), key)
+        records::reconciled_audit(backend.store.as_ref(), key)
             .await
             .log
             .entries,

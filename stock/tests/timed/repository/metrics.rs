@@ -191,7 +191,7 @@ async fn stale_lease(backend: &Backend, repository: &Redlocked, key: StockKey, f
             "UPDATE product_stocks SET fence = fence + 100000000 WHERE variant_id = {}",
             key.variant_id
         );
-        backend.by_hand(&ahead).await;
+        backend.run_sql(&ahead).await;
         repository.change(lock(key, 1)).await.unwrap();
         figures.grown("stock_leases_total{end=\"stale\"}") >= 1.0
     })

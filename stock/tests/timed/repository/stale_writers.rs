@@ -95,7 +95,7 @@ async fn others_take_over(
     holder.resume();
     let locked = holder.locked().await;
     for key in keys {
-        let audit = records::explained(backend.store.as_ref(), key).await;
+        let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
         assert_eq!(
             audit.record.levels.locked(),
             locked + 100,

@@ -148,7 +148,7 @@ pub(crate) async fn a_stopped_instance_delays_the_others_once(backend: &Backend)
     let locked = process.locked().await;
     let (mut entries, mut units) = (0, 0);
     for key in own {
-        let audit = records::explained(backend.store.as_ref(), key).await;
+        let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
         entries += audit.log.entries;
         units += audit.record.levels.locked();
     }

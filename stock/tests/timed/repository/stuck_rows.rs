@@ -60,7 +60,7 @@ pub(crate) async fn known_rows_that_get_stuck_delay_themselves_only(backend: &Ba
     waiting.end().await;
     going.end().await;
     for key in stuck.iter().chain(&free) {
-        records::explained(backend.store.as_ref(), *key).await;
+        records::reconciled_audit(backend.store.as_ref(), *key).await;
     }
 }
 
@@ -117,7 +117,7 @@ async fn requests_waiting_on_many_locked_rows_do_not_starve_other_requests() {
     }
     for key in stuck {
         assert_eq!(
-            records::explained(backend.store.as_ref(), key)
+            records::reconciled_audit(backend.store.as_ref(), key)
                 .await
                 .log
                 .entries,

@@ -70,7 +70,7 @@ async fn a_locked_row_does_not_delay_requests_for_other_records() {
         waiting.await.unwrap().unwrap();
     }
     assert_eq!(
-        records::explained(backend.store.as_ref(), blocked)
+        records::reconciled_audit(backend.store.as_ref(), blocked)
             .await
             .record
             .levels
@@ -104,7 +104,7 @@ async fn baskets_and_single_changes_of_the_same_records_do_not_wait_for_each_oth
     );
     for key in keys {
         assert_eq!(
-            records::explained(backend.store.as_ref(), key)
+            records::reconciled_audit(backend.store.as_ref(), key)
                 .await
                 .record
                 .levels

@@ -35,7 +35,7 @@ async fn a_sync_task_that_fails_releases_its_lease() {
     fail::remove("resident-before-removal");
     resident.settle(PATIENCE).await.unwrap();
     assert_eq!(
-        records::explained(backend.store.as_ref(), key)
+        records::reconciled_audit(backend.store.as_ref(), key)
             .await
             .record
             .version,

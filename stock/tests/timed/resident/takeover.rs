@@ -106,7 +106,7 @@ impl Scene {
         );
         let resident = self.place.open().await;
         resident.settle(PATIENCE).await.unwrap();
-        let audit = records::explained(self.backend.store.as_ref(), self.key).await;
+        let audit = records::reconciled_audit(self.backend.store.as_ref(), self.key).await;
         let entries = usize::try_from(audit.log.entries).unwrap();
         assert_eq!(
             audit.record.levels.locked(),
@@ -152,14 +152,14 @@ impl Scene {
 
 async fn killed_at(moment: &str) {
     let scene = Scene::new().await;
-    scene.first.meet(moment, Fate::Killed).await;
+    scene.first.interrupt_at(moment, Fate::Killed).await;
     scene.is_taken_over().await;
     scene.adds_up(seller::CLIENTS).await;
 }
 
 async fn stopped_at(moment: &str) {
     let scene = Scene::new().await;
-    scene.first.meet(moment, Fate::Stopped).await;
+    scene.first.interrupt_at(moment, Fate::Stopped).await;
     scene.is_taken_over().await;
     scene.first.resume();
     // It notices that its lease is lost, and continues to sell.

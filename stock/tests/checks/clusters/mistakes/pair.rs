@@ -4,7 +4,7 @@ use testkit::documents::Document;
 use testkit::{SqlServer, eventually_within};
 use tokio::process::Command;
 
-use crate::support::cluster::{self, Cluster, ELECTION, Kind, finds, recipe, run};
+use crate::support::cluster::{self, Cluster, ELECTION, Kind, recipe, returns_rows, run};
 
 /// A user of MySQL without the optional grant.
 const PLAIN_USER: &str = "plain";
@@ -166,7 +166,7 @@ impl Pair {
                 "SELECT 1 FROM performance_schema.replication_applier_status WHERE SERVICE_STATE = 'OFF'"
             }
         };
-        finds(&self.servers[1], stopped).await
+        returns_rows(&self.servers[1], stopped).await
     }
 
     pub(super) async fn stop_replication(&self) {
@@ -183,7 +183,7 @@ impl Pair {
                 "SOURCE_HOST = '{}', SOURCE_USER = 'root'",
                 url.host_str().unwrap()
             );
-            let is_new = !finds(&self.servers[1], "SHOW REPLICA STATUS").await;
+            let is_new = !returns_rows(&self.servers[1], "SHOW REPLICA STATUS").await;
             let position = if is_new {
                 ", SOURCE_AUTO_POSITION = 1"
             } else {
@@ -206,7 +206,7 @@ impl Member<'_> {
 
     pub(super) async fn has_order(&self, id: &str) -> bool {
         let entry = format!("SELECT 1 FROM stock.product_stock_logs WHERE order_id = '{id}'");
-        finds(self.server, &entry).await
+        returns_rows(self.server, &entry).await
     }
 
     pub(super) async fn until_order(&self, id: &str) {

@@ -11,7 +11,7 @@ use stock::unit_of_work::Answer;
 use super::{Order, keys_of, two_records};
 use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{
-    explained, fresh_key, levels_of, lock_lines, make_in_warehouses, quantity, seconds,
+    fresh_key, levels_of, lock_lines, make_in_warehouses, quantity, reconciled_audit, seconds,
 };
 
 impl Order<'_> {
@@ -84,7 +84,10 @@ async fn an_order_line_is_locked_in_the_first_warehouse_with_enough_units(subjec
             .expect_err("another request");
         assert_eq!(error.code(), "request_conflict");
     }
-    assert_eq!(explained(&subject.store, near).await.holds, Held::default());
+    assert_eq!(
+        reconciled_audit(&subject.store, near).await.holds,
+        Held::default()
+    );
 }
 
 /// `keep` sends the first line to its second warehouse. Its first one then has only the units of
@@ -111,7 +114,7 @@ async fn an_order_line_leaves_the_units_needed_by_a_line_with_fewer_warehouses(s
     let shipped = repository.apply_order(ship).await.expect("shipped");
     assert_eq!(levels_of(&shipped), [(1, 0, 0), (8, 0, 0)]);
     for key in [near, far] {
-        assert_eq!(explained(&subject.store, key).await.log.entries, 3);
+        assert_eq!(reconciled_audit(&subject.store, key).await.log.entries, 3);
     }
 }
 
@@ -130,7 +133,7 @@ async fn a_late_payment_leaves_the_units_needed_by_a_line_with_fewer_warehouses(
     let paid = repository.apply_order(pay).await.expect("paid");
     assert_eq!(keys_of(&paid), [near, near, far, far]);
     for key in [near, far] {
-        explained(&subject.store, key).await;
+        reconciled_audit(&subject.store, key).await;
     }
 }
 
@@ -226,7 +229,7 @@ async fn a_late_payment_obeys_the_customer_limit_and_can_be_shipped_and_returned
     let twice = send(Verb::Return, 1).await.expect_err("returned");
     assert_eq!(twice.code(), "hold_exceeded");
     place(&other, b).await.expect("within the limit");
-    explained(&subject.store, a).await;
+    reconciled_audit(&subject.store, a).await;
 }
 
 /// Each payment notice has its own id, and all come at once after the expiry.

@@ -8,7 +8,7 @@ use stock::request::{Change, Request};
 
 use super::{Order, two_records};
 use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};
-use crate::support::records::{explained, lock_lines, make, quantity, seconds};
+use crate::support::records::{lock_lines, make, quantity, reconciled_audit, seconds};
 
 /// A repeated request moves nothing, even if the order has changed since. Another request under the
 /// id is a conflict.
@@ -54,8 +54,8 @@ async fn a_retried_order_request_gets_its_first_response_even_if_the_order_chang
         other.expect_err("another request").code(),
         "request_conflict"
     );
-    assert_eq!(explained(&subject.store, a).await.log.entries, 3);
-    assert_eq!(explained(&subject.store, b).await.log.entries, 1);
+    assert_eq!(reconciled_audit(&subject.store, a).await.log.entries, 3);
+    assert_eq!(reconciled_audit(&subject.store, b).await.log.entries, 1);
 }
 
 /// Several repositories get each request of an order at the same time. No twin is refused.
@@ -93,6 +93,9 @@ async fn concurrent_duplicates_of_an_order_request_are_applied_once(subject: &Su
         );
     }
     for (key, entries) in [(key, 4), (a, 4), (b, 0)] {
-        assert_eq!(explained(&subject.store, key).await.log.entries, entries);
+        assert_eq!(
+            reconciled_audit(&subject.store, key).await.log.entries,
+            entries
+        );
     }
 }

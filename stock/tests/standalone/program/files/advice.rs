@@ -29,7 +29,7 @@ async fn import_advice_maps_the_first_location_to_the_default_warehouse() {
 
     // Only the user knows whether this is one of the three places.
     let said = shop.apply("sku,location,qty\nA,Outlet,1\n").await;
-    said.complains("these warehouses", "records in warehouse 0, 1, 2.");
+    said.has_error("these warehouses", "records in warehouse 0, 1, 2.");
     assert_eq!(advised(&said, "--warehouse")[1], "Outlet=NUMBER");
 }
 
@@ -79,14 +79,14 @@ async fn an_import_below_ordered_units_leaves_none_available_with_the_advised_fl
     let said = shop
         .apply_with("sku,stock,counted\nCART,9,0\n", &flags)
         .await;
-    said.complains("refused: line 2", "count it again");
+    said.has_error("refused: line 2", "count it again");
     for summary in [
         "0 created, 3 reset, 0 unchanged",
         "0 created, 0 reset, 3 unchanged",
     ] {
         let said = shop.apply_with(file, &flags).await;
         said.is(0, summary)
-            .complains("warning: line 2", "orders hold more of `CART`")
+            .has_error("warning: line 2", "orders hold more of `CART`")
             .has_messages(2);
         let right = [("CART", 1), ("PAID", 3), ("ENOUGH", 4)];
         assert_eq!(shop.levels().await, levels(&right));
@@ -110,7 +110,7 @@ async fn an_import_warns_once_about_articles_whose_stock_the_source_does_not_tra
         let shop = Shop::sqlite();
         let said = shop.import(file(0), &[]).await;
         said.is(0, "3 to create, 0 to reset, 0 unchanged")
-            .complains("warning: line 2", "enter its quantity (2 rows: lines 2, 5)")
+            .has_error("warning: line 2", "enter its quantity (2 rows: lines 2, 5)")
             .has_messages(1);
         shop.apply(file(9)).await.is_clean();
         assert_eq!(shop.levels().await, levels(&[("A", 9), ("B", 0), ("C", 9)]));
@@ -159,7 +159,7 @@ async fn an_import_without_skus_suggests_a_column_that_identifies_each_row() {
 async fn an_import_without_any_identifying_column_advises_filling_in_skus() {
     let shop = Shop::sqlite();
     let said = shop.apply("Handle,SKU,qty,EAN\nhat,,4,1\nhat,,5,\n").await;
-    said.complains("invalid: line 2", "fill in a SKU for each item");
+    said.has_error("invalid: line 2", "fill in a SKU for each item");
     assert!(!format!("{said:?}").contains("--"), "{said:#?}");
     shop.apply("Handle,SKU,qty,EAN\nhat,M,4,1\nhat,L,5,\n")
         .await
@@ -173,7 +173,7 @@ async fn the_import_warning_for_a_short_row_shows_the_quantity_that_was_read() {
     let said = shop
         .import("sku,name,stock,price\nA,3,599\nB,4,250\n", &[])
         .await;
-    said.complains(
+    said.has_error(
         "warning: line 2, column `stock`, value `599`",
         "add the missing cells (2 rows: lines 2, 3 `250`)",
     );
@@ -226,7 +226,7 @@ async fn an_import_of_a_sellable_column_accepts_rows_with_reserved_units() {
 
     let count = "SKU;On hand;Reserved;Found\nC;10;2;9\n";
     let said = shop.import(count, &["--column", "quantity=Found"]).await;
-    said.complains("invalid: line 2", "from open orders on sale again");
+    said.has_error("invalid: line 2", "from open orders on sale again");
 }
 
 #[tokio::test]
@@ -248,7 +248,7 @@ async fn the_advised_column_flag_imports_available_units_under_any_header() {
     let file = "SKU;Stock;Reserved stock;Sellable\nA;10;2;8\n";
     let both = ["--column=available=Sellable", "--column=quantity=Stock"];
     let said = shop.apply_with(file, &both).await;
-    said.complains("", "give only one of them");
+    said.has_error("", "give only one of them");
     let said = shop.apply(file).await;
     let flags = advised(&said, "--column");
     shop.apply_with(file, &flags).await.is_clean();

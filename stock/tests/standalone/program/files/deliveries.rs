@@ -57,11 +57,11 @@ async fn a_delivery_import_rejects_another_quantity_under_an_already_booked_id()
     book(&shop, "7", "sku,qty\nMUG,12\n", &[]).await.is_clean();
     for file in ["variant_id,qty\n1,13\n2,1\n", "sku,qty\nMUG,0\nTEE,1\n"] {
         let said = book(&shop, " 7 ", file, &[]).await;
-        said.complains(
+        said.has_error(
             "refused: line 2",
             "`7` has already added another quantity, 12,",
         )
-        .complains("refused: line 2", "only the difference");
+        .has_error("refused: line 2", "only the difference");
         assert_eq!(said.status, Some(1));
     }
     book(&shop, "8", "sku,qty\nMUG,12\n", &[]).await.is_clean();
@@ -80,11 +80,11 @@ async fn a_delivery_import_skips_all_rows_of_a_record_that_has_an_invalid_row() 
         let shop = shop().await;
         let file = |row| format!("sku,variant_id,warehouse,qty\nMUG,,0,12\n{row}\nTEE,,0,5\n");
         let said = book(&shop, "7", &file(row), &[]).await;
-        said.complains("invalid: line 3", cause);
+        said.has_error("invalid: line 3", cause);
         assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
         let said = book(&shop, "7", &file(row), &["--skip-invalid"]).await;
         said.is(1, "0 created, 1 added to, 0 already booked, 2 invalid")
-            .complains("invalid: line 2", "the invalid line 3");
+            .has_error("invalid: line 2", "the invalid line 3");
         assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 15)]));
         book(&shop, "7", &file("MUG,,0,3"), &[]).await.is_clean();
         assert_eq!(shop.levels().await, levels(&[("MUG", 55), ("TEE", 15)]));
@@ -111,7 +111,7 @@ async fn a_delivery_import_ignores_stock_take_columns_and_rejects_stock_take_fla
         assert!(said.status != Some(0) && names_both, "{said:?}");
     }
     let said = book(&shop, "", file, &[]).await;
-    said.complains("error", "1 to 64 characters");
+    said.has_error("error", "1 to 64 characters");
     book(&shop, "7", file, &[]).await.is_clean();
     let expected = levels(&[("MUG", 52), ("TEE", 10), ("CAP", 5)]);
     assert_eq!(shop.levels().await, expected);
@@ -122,7 +122,7 @@ async fn a_delivery_import_fails_until_its_warehouse_column_is_mapped_or_ignored
     let shop = shop().await;
     let file = "sku,Warehouse Name,qty\nMUG,Berlin,12\nMUG,Paris,1\n";
     let said = book(&shop, "7", file, &[]).await;
-    said.complains("stock: ", "--column 'warehouse=Warehouse Name'");
+    said.has_error("stock: ", "--column 'warehouse=Warehouse Name'");
     assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
     book(&shop, "7", file, &["--column", "warehouse="])
         .await
@@ -158,7 +158,7 @@ async fn a_delivery_with_a_column_of_received_units_offers_that_column_first() {
         let file = format!("SKU,{headers}\nMUG,{cells}\n");
         let said = book(&shop, "7", &file, &[]).await;
         let choice = format!("quantity={received}");
-        said.complains("stock: ", &format!("`{other}`"));
+        said.has_error("stock: ", &format!("`{other}`"));
         let offers = Vec::from_iter(said.errors.split("--column ").skip(1));
         assert!(offers[0].starts_with(&choice), "{said:?}");
         // The second offer is the column that would have been used, if there is only one.
@@ -172,14 +172,14 @@ async fn a_delivery_with_a_column_of_received_units_offers_that_column_first() {
     }
     let shop = shop().await;
     let said = book(&shop, "7", "SKU,Available\nMUG,40\n", &[]).await;
-    said.complains("stock: ", "--column quantity=HEADER");
+    said.has_error("stock: ", "--column quantity=HEADER");
     let said = book(&shop, "7", "sku,quantity,Shipped\nMUG,5,20261230\n", &[]).await;
-    said.complains("stock: ", "--column quantity=Shipped")
-        .complains("stock: ", "--column quantity=quantity");
+    said.has_error("stock: ", "--column quantity=Shipped")
+        .has_error("stock: ", "--column quantity=quantity");
     for cell in ["", "12pcs", "12 of 400"] {
         let file = format!("SKU,Qty,Received on delivery\nMUG,400,{cell}\n");
         let said = book(&shop, "7", &file, &[]).await;
-        said.complains("stock: ", "--column 'quantity=Received on delivery'");
+        said.has_error("stock: ", "--column 'quantity=Received on delivery'");
     }
 }
 
@@ -206,7 +206,7 @@ async fn a_delivery_import_advises_to_ignore_the_ids_of_a_supplier() {
         let said = book(&shop, "7", &file, &[]).await;
         let advice = said.errors.lines().map(|line| line.matches("--").count());
         assert!(advice.max() == Some(1), "{said:?}");
-        said.complains("invalid: ", &format!("--column {ignore}"));
+        said.has_error("invalid: ", &format!("--column {ignore}"));
         book(&shop, "7", &file, &["--column", ignore])
             .await
             .is_clean();
@@ -214,7 +214,7 @@ async fn a_delivery_import_advises_to_ignore_the_ids_of_a_supplier() {
     }
     let file = "SKU,Product ID,Warehouse,Qty\nMUG,900,1,12\n";
     let said = shop().await.import(file, &["--add", "7"]).await;
-    said.complains("warning: line 2", "--column product_id=");
+    said.has_error("warning: line 2", "--column product_id=");
     let said = book(&shop().await, "7", "ID,SKU,Qty\n1,,12\n", &[]).await;
     assert!(!said.errors.contains("--column"), "{said:?}");
 }
@@ -222,7 +222,7 @@ async fn a_delivery_import_advises_to_ignore_the_ids_of_a_supplier() {
 #[tokio::test]
 async fn the_warning_for_a_lookalike_in_a_delivery_says_to_take_booked_units_back() {
     let said = book(&shop().await, "7", "sku,qty\nMUG.,12\n", &[]).await;
-    said.complains("warning: line 2", "take them back");
+    said.has_error("warning: line 2", "take them back");
 }
 
 #[tokio::test]
@@ -235,16 +235,16 @@ async fn a_file_without_a_header_does_not_lose_its_first_row_in_silence() {
             ("Note 7\nMUG;12,00\nCAP;6,00\n", "`sku;quantity`"),
         ] {
             let said = shop.apply_with(file, flags).await;
-            said.complains("stock: ", "the header line seems to be missing")
-                .complains("stock: ", header);
+            said.has_error("stock: ", "the header line seems to be missing")
+                .has_error("stock: ", header);
             assert!(!said.errors.contains("--column"), "{said:?}");
         }
         assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
         let said = shop.import("Artikel;Menge\nMUG;12,00;x\n", flags).await;
-        said.complains("stock: ", "--column sku=HEADER");
+        said.has_error("stock: ", "--column sku=HEADER");
         let named = [flags, &["--column=sku=MUG", "--column=quantity=12"]].concat();
         let said = shop.import("MUG,12\nCAP,6\n", &named).await;
-        said.complains("warning: line 1", "is a number");
+        said.has_error("warning: line 1", "is a number");
     }
 }
 
@@ -252,13 +252,13 @@ async fn a_file_without_a_header_does_not_lose_its_first_row_in_silence() {
 async fn an_import_that_looks_like_a_delivery_suggests_the_add_flag() {
     let shop = shop().await;
     let said = shop.apply("sku,received\nMUG,12\n").await;
-    said.complains("stock: ", "An import sets the stock to these quantities")
-        .complains("stock: ", "--add ID");
+    said.has_error("stock: ", "An import sets the stock to these quantities")
+        .has_error("stock: ", "--add ID");
     for (flags, cell) in [(&[][..], "+12"), (&["--apply"], "'+12")] {
         let said = shop.import(format!("sku,qty\nMUG,{cell}\n"), flags).await;
         let start =
             format!("warning: line 2, column `qty`, value `{cell}`: the import sets the stock");
-        said.complains(&start, "--add ID").has_messages(1);
+        said.has_error(&start, "--add ID").has_messages(1);
     }
     assert_eq!(shop.levels().await, levels(&[("MUG", 12), ("TEE", 10)]));
 }

@@ -16,9 +16,9 @@ async fn an_import_warns_about_a_cell_that_holds_a_list_of_skus() {
     let long = "TEE-S,".repeat(30);
     let file = list(lists.into_iter().chain(skus).chain([&*long]));
     let said = Shop::sqlite().import(file, &[]).await;
-    said.complains("warning: line 2", "a list of SKUs")
-        .complains("warning: line 2", "(4 rows: lines 2, 3 `1001,1002`, 4")
-        .complains("invalid: line 10", "a list of SKUs")
+    said.has_error("warning: line 2", "a list of SKUs")
+        .has_error("warning: line 2", "(4 rows: lines 2, 3 `1001,1002`, 4")
+        .has_error("invalid: line 10", "a list of SKUs")
         .has_messages(2);
 }
 
@@ -50,7 +50,7 @@ async fn an_import_warns_about_a_new_sku_that_resembles_an_existing_one() {
         .is_clean();
     let said = shop.import(list(pairs.map(|(_, new)| new)), &[]).await;
     for (line, (known, _)) in (2..).zip(pairs) {
-        said.complains(&format!("warning: line {line},"), &format!("`{known}`"));
+        said.has_error(&format!("warning: line {line},"), &format!("`{known}`"));
     }
     let others = [
         "90.751",
@@ -73,11 +73,11 @@ async fn a_stock_take_import_warns_about_each_record_that_it_creates() {
         .is_clean();
     let said = shop.apply("sku,stock,counted\nA,5,4\nX,5,4\nY,5,\n").await;
     said.is(0, "2 created, 1 reset, 0 unchanged")
-        .complains("warning: line 3", "the count creates `X`")
-        .complains("warning: line 4", "the count creates `Y`")
+        .has_error("warning: line 3", "the count creates `X`")
+        .has_error("warning: line 4", "the count creates `Y`")
         .has_messages(2);
     let said = shop.import("sku,counted\nZ,1\n", &[]).await;
-    said.complains("warning: line 2", "the count creates `Z`");
+    said.has_error("warning: line 2", "the count creates `Z`");
 }
 
 #[tokio::test]
@@ -86,13 +86,13 @@ async fn invalid_import_rows_with_the_same_cause_share_one_message() {
     let file = format!("sku,title,location,qty\n{rows}");
     let said = Shop::sqlite().import(file, &[]).await;
     said.is(1, "0 to create, 0 to reset, 0 unchanged, 2400 invalid")
-        .complains("invalid: line 2", "no SKU or variant_id")
-        .complains(
+        .has_error("invalid: line 2", "no SKU or variant_id")
+        .has_error(
             "invalid: line 2",
             "--skip-invalid (1200 rows: lines 2, 4, 6",
         )
-        .complains("invalid: line 3", "--warehouse NAME=NUMBER")
-        .complains("invalid: line 3", "(1200 rows: lines 3, 5, 7")
+        .has_error("invalid: line 3", "--warehouse NAME=NUMBER")
+        .has_error("invalid: line 3", "(1200 rows: lines 3, 5, 7")
         .has_messages(3);
 }
 
@@ -107,17 +107,17 @@ async fn an_import_rejects_or_warns_about_a_totals_row() {
         "Total,9",
     ] {
         let said = Shop::sqlite().import(format!("{rows}{last}\n"), &[]).await;
-        said.complains("invalid: line 4", "a totals row")
+        said.has_error("invalid: line 4", "a totals row")
             .has_messages(1);
     }
     let said = Shop::sqlite()
         .import(format!("{rows}Total Gym,,1,9x\n"), &[])
         .await;
-    said.complains("invalid: line 4", "no SKU");
+    said.has_error("invalid: line 4", "no SKU");
     let said = Shop::sqlite()
         .import("sku,qty\nA,4\nSUM-1,5\n合計,9\n", &[])
         .await;
-    said.complains("warning: line 4", "may be a totals row")
+    said.has_error("warning: line 4", "may be a totals row")
         .has_messages(1);
 }
 
@@ -128,7 +128,7 @@ async fn a_damaged_sku_next_to_its_variant_id_is_not_taken_for_a_new_name() {
         .await;
     for row in ["MÃœSLI-1,1", "M?SLI-1,1", "7,2", "01-Feb,3"] {
         let said = shop.apply(format!("sku,variant_id,qty\n{row},4\n")).await;
-        said.complains("invalid: line 2", "`: the wrong encoding or a spreadsheet");
+        said.has_error("invalid: line 2", "`: the wrong encoding or a spreadsheet");
     }
 }
 
@@ -143,7 +143,7 @@ async fn a_renamed_article_keeps_its_record_and_its_orders() {
     let variant = &locked["records"][0]["variant_id"];
     let with_id = format!("sku,variant_id,qty\nTEE-RED-L,{variant},6\n");
     let said = shop.apply(&with_id).await;
-    said.complains("invalid: line 2", "to rename it, send POST /v1/skus/rename");
+    said.has_error("invalid: line 2", "to rename it, send POST /v1/skus/rename");
 
     let description = client.get("/openapi.json").await.ok();
     let example = &description["components"]["schemas"]["Rename"]["example"];

@@ -35,11 +35,11 @@ async fn an_import_infers_the_decimal_mark_from_other_values_of_the_column() {
 async fn an_import_with_an_ambiguous_decimal_mark_needs_the_decimal_flag() {
     for cells in [&["1,000", "7"][..], &["1.000", "2.0", "3,0"]] {
         let said = plan(cells, &[]).await;
-        said.complains("invalid: line 2", "--decimal point or --decimal comma");
+        said.has_error("invalid: line 2", "--decimal point or --decimal comma");
     }
     let other_column = "sku;qty;price\nA;1.000;2.50\n";
     let said = Shop::sqlite().import(other_column, &[]).await;
-    said.complains("invalid: line 2", "--decimal");
+    said.has_error("invalid: line 2", "--decimal");
 
     let cells = ["1,000", "2.000"];
     let point = plan(&cells, &["--decimal", "point"]).await;
@@ -47,7 +47,7 @@ async fn an_import_with_an_ambiguous_decimal_mark_needs_the_decimal_flag() {
     let comma = plan(&cells, &["--decimal", "comma"]).await;
     assert_eq!(quantities(comma.is_clean()), [1, 2_000]);
     let wrong = plan(&["2.000", "0.000"], &["--decimal", "comma"]).await;
-    wrong.complains("invalid: line 3", "decimal mark does not match");
+    wrong.has_error("invalid: line 3", "decimal mark does not match");
 }
 
 #[tokio::test]
@@ -55,15 +55,15 @@ async fn an_import_reads_scientific_notation_and_rejects_rounded_values() {
     let exact = plan(&["1E+00", "1.2E+01", "1.500000e+03", "0E-10"], &[]).await;
     assert_eq!(quantities(exact.is_clean()), [1, 12, 1_500, 0]);
     let padded = plan(&["1.23E+05"], &[]).await;
-    padded.complains("warning: line 2", "last digits are missing");
+    padded.has_error("warning: line 2", "last digits are missing");
     assert_eq!(quantities(&padded), [123_000]);
     let said = plan(&["1.25E+01", "1.23457E+17"], &[]).await;
-    said.complains("invalid: line 2", "not a whole number")
-        .complains("invalid: line 3", "has rounded");
+    said.has_error("invalid: line 2", "not a whole number")
+        .has_error("invalid: line 3", "has rounded");
     let id = Shop::sqlite()
         .import("variant_id,qty\n1.2E+03,1\n", &[])
         .await;
-    id.complains("invalid: line 2", "has rounded");
+    id.has_error("invalid: line 2", "has rounded");
 }
 
 #[tokio::test]
@@ -71,7 +71,7 @@ async fn an_import_reads_negative_quantities_as_zero_only_with_the_negative_flag
     let cells = ["-2", "4", "−1.000", "(3)", "5-"];
     plan(&cells, &[])
         .await
-        .complains("invalid: line 2", "--negative zero reads it as 0 (4 rows")
+        .has_error("invalid: line 2", "--negative zero reads it as 0 (4 rows")
         .has_messages(1);
     let said = plan(&cells, &["--negative", "zero"]).await;
     assert_eq!(quantities(said.is_clean()), [0, 4, 0, 0, 0]);
@@ -89,13 +89,13 @@ async fn a_count_with_text_for_a_quantity_says_that_an_empty_cell_changes_nothin
     let shop = Shop::sqlite();
     let hint = "an empty cell leaves the item unchanged";
     let said = shop.import("sku,qty\nTEA,-\n", &[]).await;
-    said.complains("invalid: line 2", hint);
+    said.has_error("invalid: line 2", hint);
     for (file, flags) in [
         ("sku,qty\nTEA,-\n", &["--add", "7"][..]),
         ("sku,qty,expected\nTEA,1,-\n", &[]),
     ] {
         let said = shop.import(file, flags).await;
-        said.complains("invalid: line 2", "expected digits");
+        said.has_error("invalid: line 2", "expected digits");
         assert!(!said.errors.contains(hint), "{said:?}");
     }
 }

@@ -18,7 +18,7 @@ async fn an_import_changes_the_product_of_a_variant_only_with_regroup() {
     let file = "sku,product_id,qty\nA,7,4\nB,7,\nC,,5\nD,7,1\nE,7,\n";
     shop.apply(file)
         .await
-        .complains("invalid: line 2", "--regroup");
+        .has_error("invalid: line 2", "--regroup");
     let said = shop.import(file, &REGROUP).await;
     said.is(
         0,
@@ -46,7 +46,7 @@ async fn a_regroup_import_moves_the_records_of_all_warehouses_to_the_new_product
     let file = "sku,warehouse,product_id,qty\nA,2,6,1\n";
     shop.apply(file)
         .await
-        .complains("warning: line 2", "--regroup");
+        .has_error("warning: line 2", "--regroup");
     assert_eq!(products(&shop).await, [5, 6]);
     shop.apply_with(file, &REGROUP).await.is_clean();
     assert_eq!(products(&shop).await, [6, 6]);
@@ -54,7 +54,7 @@ async fn a_regroup_import_moves_the_records_of_all_warehouses_to_the_new_product
     let file = "sku,product_id\nA,7\n";
     shop.apply(file)
         .await
-        .complains("stock: file.csv", "--regroup");
+        .has_error("stock: file.csv", "--regroup");
     shop.apply_with(file, &REGROUP).await.is_clean();
     assert_eq!(products(&shop).await, [7, 7]);
 }
@@ -77,7 +77,7 @@ async fn a_regroup_import_with_conflicting_or_invalid_products_changes_nothing()
         ("sku,group\nA,6\n", "--column product_id="),
     ] {
         let said = shop.apply_with(file, &REGROUP).await;
-        assert_eq!(said.complains("", cause).status, Some(1));
+        assert_eq!(said.has_error("", cause).status, Some(1));
     }
     assert_eq!(products(&shop).await, [5]);
 }
@@ -95,7 +95,7 @@ async fn a_create_only_regroup_import_does_not_restore_shipped_units() {
     assert_eq!(shop.levels().await, levels(&[("A", 3)]));
     // The log entry of the new product is no count.
     let said = shop.import(file, &[]).await;
-    said.complains("warning: line 2", "units were shipped");
+    said.has_error("warning: line 2", "units were shipped");
 }
 
 #[tokio::test]

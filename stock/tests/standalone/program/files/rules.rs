@@ -15,8 +15,8 @@ async fn duplicate_import_rows_get_a_warning_or_are_summed_with_repeats_add() {
     let file = "sku,bin,qty\nMUG,shelf,4\nPEN,box,1\nMUG,back room,4\nPEN,box,1\n";
     let said = shop.apply(file).await;
     said.is(0, "2 created, 0 reset, 0 unchanged, 2 repeated")
-        .complains("warning: line 4", "line 2 also has `MUG`")
-        .complains("warning: line 4", "--repeats add")
+        .has_error("warning: line 4", "line 2 also has `MUG`")
+        .has_error("warning: line 4", "--repeats add")
         .has_messages(1);
     assert_eq!(shop.levels().await, levels(&[("MUG", 4), ("PEN", 1)]));
     shop.apply_with(file, &ADD).await.is_clean();
@@ -24,12 +24,12 @@ async fn duplicate_import_rows_get_a_warning_or_are_summed_with_repeats_add() {
 
     let far_apart = format!("sku,qty\nMUG,1\n{}MUG,5\n", "X,\n".repeat(1_500));
     let said = shop.apply(&far_apart).await;
-    said.complains("invalid: line 2", "--repeats add");
+    said.has_error("invalid: line 2", "--repeats add");
     shop.apply_with(far_apart, &ADD).await.is_clean();
     assert_eq!(shop.levels().await, levels(&[("MUG", 6), ("PEN", 2)]));
     let huge = "sku,qty\nA,9007199254740991\nA,1\n";
     let said = shop.import(huge, &ADD).await;
-    said.complains("invalid: line 2", "the sum of this record's rows");
+    said.has_error("invalid: line 2", "the sum of this record's rows");
 }
 
 #[tokio::test]
@@ -88,7 +88,7 @@ async fn an_import_zeroes_no_missing_record_while_a_row_is_unreadable() {
         let said = shop
             .apply_with(format!("sku,qty\nA,1\n{row}\n"), &flags)
             .await;
-        said.complains("refused: 1 record", "line 3 cannot be read");
+        said.has_error("refused: 1 record", "line 3 cannot be read");
         assert_eq!(said.status, Some(1));
     }
     assert_eq!(shop.levels().await, before);
@@ -107,7 +107,7 @@ async fn an_import_warns_about_possible_shipments_after_the_log_is_pruned() {
     shop.ship("1", &[("A", 1)]).await;
     backend.store.prune(SystemTime::now()).await.unwrap();
     let said = shop.import("sku,qty\nA,1\n", &[]).await;
-    said.complains("warning: line 2", "may have been shipped");
+    said.has_error("warning: line 2", "may have been shipped");
 }
 
 /// SQLite writes a page of the index of SKUs once for each transaction that changes it.
@@ -122,8 +122,8 @@ async fn an_import_of_a_large_file_creates_over_a_thousand_records_per_transacti
     shop.apply(file(2)).await.is_clean();
     // Each transaction picks consecutive ids from a random start.
     let ids = "SELECT MAX(variant_id) - MIN(variant_id) + 1 FROM product_stocks";
-    assert_eq!(backend.by_hand(ids).await, [Some(1_100)]);
+    assert_eq!(backend.run_sql(ids).await, [Some(1_100)]);
     shop.apply(file(1)).await.is_clean();
     let units = "SELECT SUM(stock) FROM product_stocks";
-    assert_eq!(backend.by_hand(units).await, [Some(1_100)]);
+    assert_eq!(backend.run_sql(units).await, [Some(1_100)]);
 }

@@ -35,7 +35,7 @@ async fn an_import_reads_stray_quotes_in_a_tab_separated_file_as_text() {
         let shop = Shop::sqlite();
         let said = shop.apply(unquoted(header, titles, "\t")).await;
         said.is(0, "3 created, 0 reset, 0 unchanged")
-            .complains("warning: line 2", "is read as text")
+            .has_error("warning: line 2", "is read as text")
             .has_messages(1);
         assert_eq!(shop.levels().await, levels(&RIGHT), "{header}");
     }
@@ -48,7 +48,7 @@ async fn the_quotes_flag_decides_how_a_quoted_cell_spanning_whole_rows_is_import
         let file = unquoted("sku,title,qty", STRAY, delimiter);
         let said = shop.apply(&file).await;
         said.is(1, "0 to create, 0 to reset, 0 unchanged, 1 invalid")
-            .complains("invalid: line 2", "holds whole rows; add --quotes text");
+            .has_error("invalid: line 2", "holds whole rows; add --quotes text");
         let said = shop.import(&file, &["--quotes", "csv"]).await;
         said.is(0, "line 2: create `A` in warehouse 0 with 90");
         shop.apply_with(file, &["--quotes", "text"])
@@ -59,7 +59,7 @@ async fn the_quotes_flag_decides_how_a_quoted_cell_spanning_whole_rows_is_import
     let file = unquoted("sku,qty,title", STRAY, ",");
     let said = Shop::sqlite().import(file, &[]).await;
     said.is(0, "line 2: create `A` in warehouse 0 with 5")
-        .complains("warning: line 2", "may hold whole rows");
+        .has_error("warning: line 2", "may hold whole rows");
 }
 
 #[tokio::test]
@@ -94,7 +94,7 @@ async fn an_import_accepts_unescaped_quotes_if_the_number_of_cells_fits() {
         .apply(format!("sku,title,qty\n{}", rows.collect::<String>()))
         .await;
     said.is(0, "12 created, 0 reset, 0 unchanged")
-        .complains("warning: line 2", "(6 rows: lines 2, 4, 6, 8, 10, 12)");
+        .has_error("warning: line 2", "(6 rows: lines 2, 4, 6, 8, 10, 12)");
     let levels = shop.levels().await;
     for row in 0..6 {
         assert_eq!(levels[&(format!("S{row}"), 0)], row);
@@ -108,8 +108,8 @@ async fn an_import_rejects_only_the_row_that_has_a_broken_quote() {
     let file = "sku,title,qty\nA,x,5\nX,\"1\", 2\" x,3\nB,x,7\n\"Y,x,1\nC,\"x\",90\nZ,\"cut";
     let said = shop.apply_with(file, &["--skip-invalid"]).await;
     said.is(1, "3 created, 0 reset, 0 unchanged, 3 invalid")
-        .complains("invalid: line 3", "expected 3 cells, found 4")
-        .complains("invalid: line 5", "(2 rows: lines 5, 7)");
+        .has_error("invalid: line 3", "expected 3 cells, found 4")
+        .has_error("invalid: line 5", "(2 rows: lines 5, 7)");
     assert_eq!(shop.levels().await, levels(&RIGHT));
 }
 
@@ -119,12 +119,12 @@ async fn an_import_accepts_a_short_row_that_lacks_only_unused_columns() {
     let file = "sku,title,qty,price,note\nA,x,5\nB,x,7,1.50\nC,x,90,2.00,new\nD,x\n";
     let said = shop.apply_with(file, &["--skip-invalid"]).await;
     said.is(1, "3 created, 0 reset, 0 unchanged, 1 invalid")
-        .complains("warning: line 2", "fewer cells than the header")
-        .complains("invalid: line 5", "ends before the column `qty`")
+        .has_error("warning: line 2", "fewer cells than the header")
+        .has_error("invalid: line 5", "ends before the column `qty`")
         .has_messages(2);
     assert_eq!(shop.levels().await, levels(&RIGHT));
     let said = shop.import("sku,qty,committed\nE,5\n", &[]).await;
-    said.complains("invalid: line 2", "ends before the column `committed`");
+    said.has_error("invalid: line 2", "ends before the column `committed`");
 }
 
 #[tokio::test]
@@ -162,6 +162,6 @@ async fn an_error_shows_the_header_line_even_if_a_cell_below_resembles_a_header(
         "Report,Leeds,Monday\nItem Number,Qty,2026\n1950,A,1\n",
     ] {
         let said = Shop::sqlite().import(file, &[]).await;
-        said.complains("stock: ", "The line has `Item Number`");
+        said.has_error("stock: ", "The line has `Item Number`");
     }
 }

@@ -41,7 +41,7 @@ async fn a_record_with_an_invalid_row_is_skipped_as_a_whole() {
     ] {
         let (said, stock) = sum(file, &format!("--skip-invalid {flags}")).await;
         assert_eq!((said.status, stock), (Some(1), 100), "{file}: {said:#?}");
-        said.complains("invalid: line 2", "the invalid line 3 may have more units");
+        said.has_error("invalid: line 2", "the invalid line 3 may have more units");
     }
 }
 
@@ -62,7 +62,7 @@ async fn negative_rows_are_summed_before_the_sum_is_raised_to_zero() {
     for unreadable in ["-2.5", "-1.200"] {
         let file = format!("sku,qty\nB,5000\nB,{unreadable}\nA,1\n");
         let (said, stock) = sum(&file, "--negative zero --skip-invalid").await;
-        said.complains("invalid: line 2", "the negative number in line 3");
+        said.has_error("invalid: line 2", "the negative number in line 3");
         assert_eq!(stock, 100);
     }
 }
@@ -79,7 +79,7 @@ async fn a_sum_that_leaves_out_a_row_without_a_quantity_gets_a_warning() {
         ),
     ] {
         let (said, stock) = sum(file, flags).await;
-        said.complains("warning: line 2", WITHOUT_LINE_3);
+        said.has_error("warning: line 2", WITHOUT_LINE_3);
         assert_eq!(
             said.errors.matches("is set without").count(),
             1,
@@ -99,12 +99,12 @@ async fn every_record_that_is_set_from_only_one_of_its_rows_is_named() {
         let file = format!("sku,qty\n{}", String::from_iter(rows));
         let said = Shop::sqlite().import(file, &[flag]).await;
         for item in 0..25 {
-            said.complains(
+            said.has_error(
                 "warning",
                 &format!("`S{item}` in warehouse 0 is set without"),
             );
         }
-        said.complains("warning: line 2,", advice);
+        said.has_error("warning: line 2,", advice);
     }
 }
 

@@ -54,7 +54,7 @@ async fn an_import_of_another_systems_export_reports_the_missing_flag() {
         (fixture!("square"), "--column 'quantity=New Quantity Main'"),
     ] {
         let said = Shop::sqlite().import(file, &[]).await;
-        assert_eq!(said.complains("", flag).status, Some(1));
+        assert_eq!(said.has_error("", flag).status, Some(1));
     }
 }
 
@@ -69,8 +69,8 @@ async fn a_shopify_import_with_committed_units_advises_the_available_column() {
     let file = format!("{SHOPIFY}\nA,0,2,8,10,\nB,3,0,4,7,\n");
     let offer = "--column 'quantity=Available (not editable)'";
     let said = shop.apply(&file).await;
-    said.complains("invalid: line 2, column `Committed", offer)
-        .complains("warning: line 3, column `Unavailable", offer);
+    said.has_error("invalid: line 2, column `Committed", offer)
+        .has_error("warning: line 3, column `Unavailable", offer);
     assert!(!said.errors.contains("backup"), "{said:#?}");
 
     shop.apply_with(&file, &AVAILABLE).await.is_clean();
@@ -80,7 +80,7 @@ async fn a_shopify_import_with_committed_units_advises_the_available_column() {
     assert_eq!(shop.levels().await, levels(&[("A", 6), ("B", 4)]));
 
     let said = shop.import(format!("{SHOPIFY}\nA,0,2,4,6,9\n"), &[]).await;
-    said.complains("warning: line 2, column `Committed", "will be for sale");
+    said.has_error("warning: line 2, column `Committed", "will be for sale");
 }
 
 #[tokio::test]
@@ -92,17 +92,17 @@ async fn an_import_of_available_units_warns_if_the_record_has_open_orders() {
     inventory.close().await;
     let file = format!("{SHOPIFY}\nA,0,2,8,10,\n");
     let said = shop.import(file, &AVAILABLE).await;
-    said.complains("warning: line 2", "of which orders hold 2");
+    said.has_error("warning: line 2", "of which orders hold 2");
     let flags = ["--column=available=quantity"];
     shop.apply_with("sku,quantity\nA,10\n", &flags)
         .await
         .is(0, "0 created, 0 reset, 1 unchanged")
-        .complains("warning: line 2", "of which orders hold 2");
+        .has_error("warning: line 2", "of which orders hold 2");
     shop.apply_with("sku,quantity\nA,\nB,1\n", &flags)
         .await
         .is_clean();
     let said = shop.import("sku,stock,unavailable\nA,10,1\n", &[]).await;
-    said.complains("warning: line 2", "will be for sale");
+    said.has_error("warning: line 2", "will be for sale");
 }
 
 #[tokio::test]

@@ -64,7 +64,7 @@ async fn the_stock_of_another_place_is_listed_first_and_gets_no_warning() {
         let file = format!("SKU,{quantity},Inventory Site\nMUG,4,1\nMUG,2,3\n");
         let flags = [mode, &format!("--column=quantity={quantity}")];
         let said = Shop::sqlite().import(file, &flags).await;
-        said.complains("warning: ", "several locations");
+        said.has_error("warning: ", "several locations");
     }
 }
 
@@ -91,9 +91,9 @@ async fn a_delivery_to_several_places_gets_a_warning_whatever_their_header() {
     ] {
         let said = shop.import(file(header), &DELIVERY).await;
         let start = format!("warning: the column `{header}`");
-        said.complains(&start, &format!("warehouse={header}"))
-            .complains(&start, "--column warehouse=")
-            .complains(&start, "first take its units back")
+        said.has_error(&start, &format!("warehouse={header}"))
+            .has_error(&start, "--column warehouse=")
+            .has_error(&start, "first take its units back")
             .is(
                 0,
                 "line 2: create `MUG` in warehouse 0 and add 17, from 0 to 17",
@@ -119,10 +119,10 @@ async fn a_delivery_to_several_places_gets_a_warning_whatever_their_header() {
     let placeholder = "SKU,Qty,Store\nMUG,12,North\nMUG,5,-\n";
     shop.import(placeholder, &DELIVERY).await.is_clean();
     let wrapped = shop.import(file("\"Ship\nTo\""), &DELIVERY).await;
-    wrapped.complains("warning: ", "--column 'warehouse=Ship To'");
+    wrapped.has_error("warning: ", "--column 'warehouse=Ship To'");
     let both = "SKU,Qty,Store,Warehouse Name\nMUG,12,North,A\nMUG,5,South,A\nMUG,1,South,B\n";
     let said = shop.import(both, &DELIVERY).await;
-    said.complains("stock: ", "the column `Warehouse Name`");
+    said.has_error("stock: ", "the column `Warehouse Name`");
 }
 
 #[tokio::test]
@@ -151,7 +151,7 @@ async fn a_delivery_warns_about_rows_with_missing_or_damaged_units() {
     ] {
         let said = shop.import(file(format!("Qty,{header}")), &DELIVERY).await;
         let start = format!("warning: line 2, column `{header}`, value `7`");
-        said.complains(&start, "go on sale").has_messages(1);
+        said.has_error(&start, "go on sale").has_messages(1);
         assert!(!said.errors.contains("rows"), "{said:?}");
         shop.import(file(format!("Qty,{header}")), &[])
             .await
@@ -172,10 +172,10 @@ async fn a_delivery_warns_about_rows_with_missing_or_damaged_units() {
     }
     let marked = "SKU,Qty,Cancelled\nMUG,1,no\nTEE,1,Yes\n";
     let said = shop.import(marked, &DELIVERY).await;
-    said.complains("warning: line 3", "go on sale");
+    said.has_error("warning: line 3", "go on sale");
     let summed = "SKU,Quantity,Backorder\nMUG,1,0\nMUG,11,7\n";
     let said = shop.apply_with(summed, &DELIVERY).await;
-    said.complains("warning: line 3", "go on sale");
+    said.has_error("warning: line 3", "go on sale");
     assert_eq!(said.status, Some(0));
     assert_eq!(shop.levels().await, levels(&[("MUG", 12)]));
 }
@@ -188,7 +188,7 @@ async fn a_delivery_warns_if_its_quantity_is_guessed_from_the_header_of_a_stock_
         shop.import(&file, &DELIVERY)
             .await
             .is(0, "unread columns: `Order Qty`")
-            .complains(&format!("warning: `{header}`"), "stock level");
+            .has_error(&format!("warning: `{header}`"), "stock level");
         let flags = ["--add=7", &format!("--column=quantity={header}")];
         shop.import(&file, &flags).await.is_clean();
         shop.import(&file, &[]).await.is_clean();

@@ -54,8 +54,8 @@ async fn each_kind_of_import_warning_is_printed_once_with_its_number_of_rows() {
     ] {
         let flags = Vec::from_iter(flags.split_whitespace());
         let said = shop.import(file(header, row), &flags).await;
-        said.complains("warning: line", cause)
-            .complains("warning: line", &format!("({ROWS} rows: lines "))
+        said.has_error("warning: line", cause)
+            .has_error("warning: line", &format!("({ROWS} rows: lines "))
             .has_messages(1);
     }
 }
@@ -74,6 +74,6 @@ async fn an_import_warns_about_an_unmapped_column_with_several_warehouses() {
         shop.apply(file("Depot"))
             .await
             .is(0, "2 created, 0 reset, 0 unchanged")
-            .complains(&format!("warning: the column `{header}`"), &flag);
+            .has_error(&format!("warning: the column `{header}`"), &flag);
     }
 }

@@ -215,6 +215,10 @@ async fn help_shows_only_the_settings_that_a_command_uses() {
         (&["migrate"], ["--database-url", "--database-password"]),
         (&["logs", "prune"], ["--before", "--database-url"]),
         (&["locks", "adopt"], ["--database-url", "--redlock-nodes"]),
+        (
+            &["locks", "adopt"],
+            ["--redlock-restart-guard", "REDLOCK_RESTART_GUARD"],
+        ),
         (&["cache", "clear"], ["--redis-host", "--redis-tls"]),
         (&["cache", "warm"], ["Records to load", "--cache-warm"]),
         (&["reconcile"], ["--redis-host", "--redlock-nodes"]),

@@ -40,7 +40,7 @@ const CHANGED_CART_ADVICE: &str =
 /// let minutes = Duration::from_secs(900);
 /// order.lock([("TEE-M", 1)]).replace().expires_in(minutes).request_id("42-cart-1").await?;
 /// order.lock([("TEE-M", 2)]).replace().expires_in(minutes).request_id("42-cart-2").await?;
-/// order.reserve().lines([("TEE-M", 2)]).request_id("42-paid").await?;
+/// order.reserve().lines([("TEE-M", 2)]).reference("pay-1").request_id("42-paid").await?;
 /// order.deduct().request_id("42-shipped").reference("parcel 7").await?;
 /// order.return_lines([("TEE-M", 1)]).request_id("42-returned").await?;
 /// assert_eq!(inventory.get("TEE-M").await?.levels.stock(), 9);
@@ -172,7 +172,12 @@ impl<'a> Order<'a> {
     ///
     /// # Examples
     ///
+    /// Use one request id for all of an order's payments, and pass the payment's own id as the
+    /// [`reference`](Call::reference).
+    ///
     /// ```
+    /// use stock::domain::code::Code;
+    ///
     /// # #[tokio::main]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let folder = tempfile::tempdir()?;
@@ -182,14 +187,17 @@ impl<'a> Order<'a> {
     /// let order = inventory.order("42");
     /// order.lock([("TEE-M", 2)]).request_id("42-cart-1").await?;
     ///
-    /// order.reserve().lines([("TEE-M", 2)]).request_id("42-paid").await?;
+    /// let pay = |id| order.reserve().lines([("TEE-M", 2)]).reference(id).request_id("42-paid");
+    /// pay("pay-1").await?;
     /// let levels = inventory.get("TEE-M").await?.levels;
     /// assert_eq!(levels.locked(), 0);
     /// assert_eq!(levels.reserved(), 2);
     ///
     /// // If the payment provider notifies you twice, the second call changes nothing.
-    /// let again = order.reserve().lines([("TEE-M", 2)]).request_id("42-paid").await?;
-    /// assert!(again.replayed);
+    /// assert!(pay("pay-1").await?.replayed);
+    ///
+    /// // If the customer pays twice, the second payment is rejected, and you must refund it.
+    /// assert_eq!(pay("pay-2").await.unwrap_err().code(), Code::RequestConflict);
     /// # Ok(())
     /// # }
     /// ```
@@ -206,8 +214,6 @@ impl<'a> Order<'a> {
     /// # Examples
     ///
     /// ```
-    /// use stock::domain::code::Code;
-    ///
     /// # #[tokio::main]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let folder = tempfile::tempdir()?;
@@ -220,9 +226,10 @@ impl<'a> Order<'a> {
     /// order.cancel().request_id("42-cancelled").await?;
     /// assert_eq!(inventory.get("TEE-M").await?.available(), 10);
     ///
-    /// // A payment that arrives now gets no units, so you must refund it.
-    /// let payment = order.reserve().lines([("TEE-M", 2)]).request_id("42-paid").await;
-    /// assert_eq!(payment.unwrap_err().code(), Code::HoldNotFound);
+    /// // A payment that arrives now fails, and its error shows what became of the units.
+    /// let payment = order.reserve().lines([("TEE-M", 2)]).reference("pay-1");
+    /// let error = payment.request_id("42-paid").await.unwrap_err();
+    /// assert_eq!(error.order().map(|totals| totals.cancelled), Some(2));
     /// # Ok(())
     /// # }
     /// ```
@@ -256,7 +263,7 @@ impl<'a> Order<'a> {
     /// inventory.create("TEE-M", 10).await?;
     /// let order = inventory.order("42");
     /// order.lock([("TEE-M", 3)]).request_id("42-cart-1").await?;
-    /// order.reserve().lines([("TEE-M", 3)]).request_id("42-paid").await?;
+    /// order.reserve().lines([("TEE-M", 3)]).reference("pay-1").request_id("42-paid").await?;
     ///
     /// order.deduct().lines([("TEE-M", 1)]).request_id("42-parcel-1").await?;
     /// assert_eq!(inventory.get("TEE-M").await?.levels.stock(), 9);

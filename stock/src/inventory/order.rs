@@ -229,7 +229,7 @@ impl<'a> Order<'a> {
     /// // A payment that arrives now fails, and its error shows what became of the units.
     /// let payment = order.reserve().lines([("TEE-M", 2)]).reference("pay-1");
     /// let error = payment.request_id("42-paid").await.unwrap_err();
-    /// assert_eq!(error.order().map(|totals| totals.cancelled), Some(2));
+    /// assert_eq!(error.order().and_then(|totals| totals.cancelled), Some(2));
     /// # Ok(())
     /// # }
     /// ```

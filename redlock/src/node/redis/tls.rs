@@ -227,6 +227,7 @@ fn fallback_provider() -> Option<Arc<CryptoProvider>> {
     static TRIED: std::sync::Once = std::sync::Once::new();
     // Catch the panic by which rustls reports that it has no provider. It would otherwise end the
     // node's connection task.
+    #[allow(deprecated, reason = "its replacement does not install a provider")]
     TRIED.call_once(|| drop(std::panic::catch_unwind(rustls::ClientConfig::builder)));
     CryptoProvider::get_default().cloned()
 }

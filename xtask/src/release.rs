@@ -10,7 +10,7 @@ use crate::command::{announce, cargo, root, run, target};
 use crate::{api, needs, recordings, setup};
 
 /// The releases without a recording of their own, because they added no API, route or format.
-const UNRECORDED_RELEASES: [&str; 1] = ["9bff7ae"];
+const UNRECORDED_RELEASES: [&str; 2] = ["9bff7ae", "24c7cae"];
 
 /// The options of `cargo xtask beside`.
 #[derive(Debug, Default, clap::Args)]

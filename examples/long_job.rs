@@ -1,8 +1,9 @@
 //! A job that takes longer than its lease, and one that loses it.
 //!
 //! The lease is short, so other clients soon notice a dead process. Renewals keep the lease alive
-//! for as long as the job runs. If the lock is lost, the job is cancelled at its next await, so it
-//! never runs at the same time as the next holder's job.
+//! for as long as the job runs. If the lock is lost, the job is cancelled at its next await. A job
+//! that is paused or busy can reach that await after the next holder has started, and a request
+//! that it has sent can still arrive, so protect your data as `fenced_write.rs` does.
 //!
 //! Run it with `cargo run -p examples --example long_job`. Set `REDLOCK_NODES` to use your own
 //! nodes.

@@ -147,7 +147,8 @@ impl LockRequest {
     /// copy the key to any reachable nodes that lack it.
     ///
     /// For such a job, wait for less time than you hold the lock. Avoid `try_lock`, because every
-    /// host would give up if the nodes stalled for a moment.
+    /// host would give up if the nodes stalled for a moment. Also set [`max_hold`](Self::max_hold),
+    /// or a job that hangs keeps its lock, and every later run is skipped.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

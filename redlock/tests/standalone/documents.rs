@@ -36,6 +36,7 @@ fn the_code_examples_of_the_guide_match_the_tested_sources() {
     for source in [
         include_str!("../support/recipes/tls.rs"),
         include_str!("../support/recipes/passwords.rs"),
+        include_str!("../support/recipes/scheduled_job.rs"),
     ] {
         assert_shown("redlock/docs/guide.md", source);
     }

@@ -1,10 +1,12 @@
 //! A `hold_at_least` beyond `max_ttl` keeps the name if the request succeeds, and only then.
 
+use std::cell::Cell;
 use std::time::Duration;
 
-use redlock::{Redlock, SimNetwork};
+use redlock::{LossReason, Redlock, RunError, SimNetwork};
 use tokio::time::{sleep, timeout};
 
+use crate::support::recipes::scheduled_job::nightly;
 use crate::support::simulated::{LATENCY, cut_off, linked_process, process, three_nodes};
 use crate::support::{SECOND, millis};
 
@@ -119,4 +121,23 @@ async fn an_abandoned_long_hold_at_least_is_freed_after_an_outage_longer_than_ma
     nodes[0].start(true);
     sleep(60 * SECOND).await;
     assert!(nodes[0].is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_guides_scheduled_job_runs_once_in_the_night_after_it_has_hung() {
+    let nodes = three_nodes();
+    let instances = [1, 2].map(|seed| process(&nodes, seed));
+    let reports = Cell::new(0);
+    let report = async || reports.set(reports.get() + 1);
+    let first_night = timeout(25 * HOUR, nightly(&instances[0], std::future::pending));
+    let second_night = async {
+        sleep(24 * HOUR).await;
+        for instance in &instances {
+            nightly(instance, report).await.unwrap();
+        }
+    };
+    let (hung, ()) = tokio::join!(first_night, second_night);
+    assert_eq!(reports.get(), 1);
+    let is_reported = matches!(hung, Ok(Err(RunError::Lost(LossReason::MaxHold))));
+    assert!(is_reported, "{hung:?}");
 }

@@ -138,11 +138,11 @@ impl Prices {
         Ok(Self { pool, id })
     }
 
-    /// Makes the row reject smaller tokens from now on, and returns the price. Returns `None` if a
-    /// larger token has already claimed the row.
+    /// Makes the row reject smaller tokens from now on, and returns the price. Returns `None` if
+    /// this token or a larger one has already claimed the row.
     async fn try_claim_and_read_price(&self, token: FencingToken) -> anyhow::Result<Option<i64>> {
         let fence = i64::from(token);
-        let claim = "UPDATE redlock_example_prices SET fence = ? WHERE id = ? AND fence <= ?";
+        let claim = "UPDATE redlock_example_prices SET fence = ? WHERE id = ? AND fence < ?";
         let claimed = sqlx::query(claim)
             .bind(fence)
             .bind(self.id)

@@ -1,5 +1,7 @@
 //! Rungs 12 and 13: a holder that is paused for longer than its lease, and a store that rejects
 //! late writes.
+//!
+//! These writes depend on no read. For one that does, see `fenced_write.rs` among the examples.
 
 use std::sync::mpsc;
 use std::time::Duration;

@@ -129,7 +129,7 @@ impl Lease {
 
     /// Returns the fencing token, which is larger than the token of every earlier lease on the
     /// resource. The only exception is that readers of a shared lock may have the same token as
-    /// each other.
+    /// each other. [The guide](crate::guide#fencing) shows how it protects a row in a database.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -34,8 +34,8 @@
 //!
 //! Every lease comes with a *fencing token* ([`Lease::fence`]), which is larger than all earlier
 //! tokens for the resource. The token is your only protection against a holder that was paused for
-//! longer than its lease, so have your data store remember the largest token it has seen and reject
-//! smaller ones.
+//! longer than its lease. Store it with your data *before* you read that data, and write only if it
+//! is still the stored token, as [the guide](guide#fencing) shows.
 //!
 //! A node that restarts may have forgotten a lease that is still valid, so it does not *vote*, or
 //! count towards a quorum, until the longest possible lease has expired. This is the *restart
@@ -112,6 +112,7 @@ mod shared;
 /// What a lock promises, and why.
 ///
 /// [rivals]: crate#pages-in-the-repository
+/// [fencing]: crate::guide#fencing
 /// [glossary]: crate#the-algorithm-and-its-terms
 /// [command]: crate::command
 /// [operating]: crate::operating
@@ -155,6 +156,7 @@ pub mod operating {}
 
 /// The `redlock` command: recipes, and the rules for jobs.
 ///
+/// [fencing]: crate::guide#fencing
 /// [operating]: crate::operating
 /// [reference]: crate::reference
 /// [safety]: crate::safety

@@ -23,14 +23,13 @@ pub struct Account {
 
 impl Account {
     /// Returns the balance. Stores the token first, so that an older holder cannot write after this
-    /// read.
+    /// read. The guide calls this claiming the row.
     pub fn read(&self, token: Option<FencingToken>) -> u32 {
         self.largest_token.set(self.largest_token.get().max(token));
         self.balance.get()
     }
 
-    /// Returns whether the write is accepted. In SQL, the check is `UPDATE … WHERE fence <=
-    /// :token`.
+    /// Returns whether the write is accepted, which it is unless a larger token has been stored.
     pub fn write(&self, balance: u32, token: Option<FencingToken>) -> bool {
         if self.tokens == Tokens::Checked && token < self.largest_token.get() {
             return false;

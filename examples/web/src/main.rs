@@ -1,7 +1,12 @@
-//! A web service that pays each order under a lock.
+//! A web service that pays each order once, even if a client retries or disconnects, or a copy of
+//! the service crashes or is paused.
 //!
 //! Set `REDLOCK_NODES`, and start `cargo run -p web -- 127.0.0.1:8080`. Then send `POST
-//! /orders/42/pay` twice at once.
+//! /orders/42/pay` twice at once. Copies that you start in the same folder share the files
+//! `orders.db` and `provider.db`.
+
+mod orders;
+mod provider;
 
 use std::time::Duration;
 
@@ -12,11 +17,25 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use metrics_exporter_prometheus::PrometheusBuilder;
-use redlock::{LockError, LockState, Redlock, RunError};
+use redlock::{LockError, LockState, Redlock};
+use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePool};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
+use tokio_util::task::TaskTracker;
+
+use crate::orders::Orders;
+use crate::provider::Provider;
 
 const SECOND: Duration = Duration::from_secs(1);
+
+#[derive(Clone)]
+struct Shop {
+    redlock: Redlock,
+    orders: Orders,
+    provider: Provider,
+    /// The payments under way, for which a shutdown waits.
+    payments: TaskTracker,
+}
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
@@ -24,12 +43,18 @@ async fn main() -> anyhow::Result<()> {
     let metrics = PrometheusBuilder::new().install_recorder()?;
     let nodes = std::env::var("REDLOCK_NODES").context("REDLOCK_NODES is not set")?;
     let redlock = Redlock::builder().nodes([nodes]).build()?;
+    let shop = Shop {
+        redlock: redlock.clone(),
+        orders: Orders::open().await?,
+        provider: Provider::open().await?,
+        payments: TaskTracker::new(),
+    };
     let app = Router::new()
         .route("/orders/{id}/pay", post(pay))
         .route("/orders/{id}/lock", get(state))
         .route("/ready", get(ready))
         .route("/metrics", get(async move || metrics.render()))
-        .with_state(redlock.clone());
+        .with_state(shop.clone());
     let leader = tokio::spawn(lead(redlock.clone()));
 
     let mut terminate = signal(SignalKind::terminate())?;
@@ -38,30 +63,42 @@ async fn main() -> anyhow::Result<()> {
     axum::serve(listener, app)
         .with_graceful_shutdown(async move { terminate.recv().await.unwrap_or_default() })
         .await?;
-    // `close` does not release guards. The handlers have returned, so only the leader task can
-    // still hold one.
+    // `close` does not release guards, so first end the tasks that hold one.
+    shop.payments.close();
+    shop.payments.wait().await;
     leader.abort();
     let _ = leader.await;
     redlock.close(2 * SECOND).await;
     Ok(())
 }
 
-async fn pay(State(redlock): State<Redlock>, Path(id): Path<u64>) -> Result<String, ApiError> {
-    let guard = redlock.try_lock(format!("order:{id}")).await?;
-    sleep(SECOND / 2).await; // in place of the payment, which would check `guard.fence()`
-    guard.release().await?;
+async fn pay(State(shop): State<Shop>, Path(id): Path<i64>) -> Result<String, ApiError> {
+    // axum drops a handler whose client disconnects, but a task runs to its end.
+    shop.payments.spawn(pay_once(shop.clone(), id)).await??;
     Ok(format!("order {id} is paid"))
 }
 
-async fn state(State(redlock): State<Redlock>, Path(id): Path<u64>) -> (StatusCode, String) {
-    match redlock.inspect(format!("order:{id}")).await.state() {
+async fn pay_once(shop: Shop, id: i64) -> anyhow::Result<()> {
+    let request = shop.redlock.try_lock(format!("order:{id}"));
+    let guard = request.max_hold(60 * SECOND).await?; // in case the provider hangs
+    if shop.orders.claim_and_read(id, guard.fence()).await? == "unpaid" {
+        // After a crash or a pause, the next holder repeats this call with the same key.
+        let idempotency_key = format!("order-{id}");
+        shop.provider.charge(&idempotency_key).await?;
+        shop.orders.write(id, guard.fence(), "paid").await?;
+    }
+    Ok(())
+}
+
+async fn state(State(shop): State<Shop>, Path(id): Path<i64>) -> (StatusCode, String) {
+    match shop.redlock.inspect(format!("order:{id}")).await.state() {
         LockState::Unknown { .. } => (StatusCode::SERVICE_UNAVAILABLE, "unknown".to_owned()),
         known => (StatusCode::OK, known.to_string()),
     }
 }
 
-async fn ready(State(redlock): State<Redlock>) -> StatusCode {
-    if redlock.ready(SECOND / 2).await {
+async fn ready(State(shop): State<Shop>) -> StatusCode {
+    if shop.redlock.ready(SECOND / 2).await {
         StatusCode::OK
     } else {
         StatusCode::SERVICE_UNAVAILABLE
@@ -78,10 +115,19 @@ async fn lead(redlock: Redlock) {
     }
 }
 
-/// `LockError` and `ReleaseError` both convert into `RunError`.
-struct ApiError(RunError);
+async fn open_database(file: &str) -> sqlx::Result<SqlitePool> {
+    let options = SqliteConnectOptions::new()
+        .filename(file)
+        .create_if_missing(true)
+        .journal_mode(SqliteJournalMode::Wal)
+        .busy_timeout(60 * SECOND);
+    SqlitePool::connect_with(options).await
+}
 
-impl<E: Into<RunError>> From<E> for ApiError {
+/// A failed payment. The client may always retry, because that cannot pay twice.
+struct ApiError(anyhow::Error);
+
+impl<E: Into<anyhow::Error>> From<E> for ApiError {
     fn from(error: E) -> Self {
         Self(error.into())
     }
@@ -89,16 +135,10 @@ impl<E: Into<RunError>> From<E> for ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        if self.0.is_contended() {
+        if self.0.downcast_ref().is_some_and(LockError::is_contended) {
             return StatusCode::CONFLICT.into_response();
         }
-        eprintln!("{}", self.0); // the error names your servers, so keep it from the client
-        let status = match self.0 {
-            RunError::Lock(LockError::Unavailable { .. } | LockError::TimedOut { .. }) => {
-                StatusCode::SERVICE_UNAVAILABLE
-            }
-            _ => StatusCode::INTERNAL_SERVER_ERROR, // after a lost lease, a retry could pay twice
-        };
-        status.into_response()
+        eprintln!("{:#}", self.0); // the error names your servers, so keep it from the client
+        StatusCode::SERVICE_UNAVAILABLE.into_response()
     }
 }

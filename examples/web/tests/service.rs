@@ -1,14 +1,63 @@
-//! Runs the service as a process, and checks that the guide shows its source.
+//! Runs copies of the service as processes, and checks that the manual shows its source.
 
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
+use sqlx::sqlite::SqliteConnectOptions;
+use sqlx::{ConnectOptions as _, Executor as _, SqliteConnection};
+use tempfile::TempDir;
 use testkit::documents::Document;
 use testkit::{Mode, PATIENCE, Port, Proxy, RedisServer, eventually};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
+
+/// The request of the tests that pay one order.
+const PAY: &str = "POST /orders/1/pay";
+
+/// What the copies of the service share.
+struct Shop {
+    node: RedisServer,
+    folder: TempDir,
+}
+
+impl Shop {
+    async fn open() -> Self {
+        let node = RedisServer::start().await.unwrap();
+        // Without `INFO`, the new server votes at once.
+        let rules = ["ACL", "SETUSER", "default", "-info"];
+        node.command(&rules).await.unwrap();
+        let folder = TempDir::new().unwrap();
+        Self { node, folder }
+    }
+
+    async fn connect(&self, file: &str) -> SqliteConnection {
+        let options = SqliteConnectOptions::new().filename(self.folder.path().join(file));
+        options.busy_timeout(PATIENCE).connect().await.unwrap()
+    }
+
+    /// Makes every write to a database wait until the returned connection is dropped.
+    async fn block_writes(&self, file: &str) -> SqliteConnection {
+        let mut connection = self.connect(file).await;
+        connection.execute("BEGIN IMMEDIATE").await.unwrap();
+        connection
+    }
+
+    /// Whether the order is in this state, and a holder has claimed it.
+    async fn order_is(&self, state: &str) -> bool {
+        let query = sqlx::query("SELECT 1 FROM orders WHERE state = ? AND fence > 0").bind(state);
+        let mut orders = self.connect("orders.db").await;
+        query.fetch_optional(&mut orders).await.unwrap().is_some()
+    }
+
+    /// Returns how many requests the provider got for each payment that it took.
+    async fn charges(&self) -> Vec<i64> {
+        let query = sqlx::query_scalar("SELECT requests FROM charges");
+        let mut provider = self.connect("provider.db").await;
+        query.fetch_all(&mut provider).await.unwrap()
+    }
+}
 
 struct Service {
     process: Child,
@@ -18,17 +67,15 @@ struct Service {
 
 impl Service {
     /// Returns when the service is ready.
-    async fn start(server: &RedisServer) -> Self {
-        // Without `INFO`, the new server votes at once.
-        let rules = ["ACL", "SETUSER", "default", "-info"];
-        server.command(&rules).await.unwrap();
+    async fn start(shop: &Shop) -> Self {
         // Tests share the processor. The default node timeout grows with the delay.
-        let network = Proxy::start(server.addr()).await;
+        let network = Proxy::start(shop.node.addr()).await;
         network.set(Mode::Delay(Duration::from_millis(75)));
         let port = Port::draw().unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_web"));
         command
             .arg(port.addr().to_string())
+            .current_dir(&shop.folder)
             .env("REDLOCK_NODES", format!("redis://{}", network.addr()))
             .env("RUST_LOG", "redlock=warn")
             .stdout(Stdio::piped())
@@ -44,25 +91,25 @@ impl Service {
         service
     }
 
-    /// Returns the status and the body.
-    async fn send(&self, request: &str) -> (u16, String) {
+    /// Sends a request without waiting for its response.
+    async fn begin(&self, request: &str) -> TcpStream {
         let mut stream = TcpStream::connect(self.port.addr()).await.unwrap();
         let request = format!("{request} HTTP/1.0\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
-        let mut response = String::new();
-        stream.read_to_string(&mut response).await.unwrap();
-        let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        let status = head.split(' ').nth(1).unwrap();
-        (status.parse().unwrap(), body.to_owned())
+        stream
+    }
+
+    async fn send(&self, request: &str) -> (u16, String) {
+        response(self.begin(request).await).await
     }
 
     async fn until(&self, request: &str, status: u16) {
         eventually(async || self.send(request).await.0 == status).await;
     }
 
-    fn terminate(&self) {
+    fn signal(&self, signal: Signal) {
         let id = self.process.id().unwrap().try_into().unwrap();
-        kill_process(Pid::from_raw(id).unwrap(), Signal::TERM).unwrap();
+        kill_process(Pid::from_raw(id).unwrap(), signal).unwrap();
     }
 
     async fn ended(self) -> Output {
@@ -71,10 +118,27 @@ impl Service {
     }
 }
 
+/// Returns the status and the body.
+async fn response(mut stream: TcpStream) -> (u16, String) {
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.unwrap();
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
+    let status = head.split(' ').nth(1).unwrap();
+    (status.parse().unwrap(), body.to_owned())
+}
+
+/// Ends a request as a client that gives up, and waits until the service has noticed.
+async fn disconnect(mut stream: TcpStream) {
+    stream.shutdown().await.unwrap();
+    let mut response = Vec::new();
+    assert_eq!(stream.read_to_end(&mut response).await.unwrap(), 0);
+}
+
 #[tokio::test]
 async fn the_web_example_returns_200_if_free_409_if_locked_and_503_in_an_outage() {
-    let server = RedisServer::start().await.unwrap();
-    let service = Service::start(&server).await;
+    let shop = Shop::open().await;
+    let server = &shop.node;
+    let service = Service::start(&shop).await;
     let paid = service.send("POST /orders/1/pay").await;
     assert_eq!(paid, (200, "order 1 is paid".to_owned()));
     let held = ["SET", "order:2", "ada", "EX", "600"];
@@ -92,20 +156,21 @@ async fn the_web_example_returns_200_if_free_409_if_locked_and_503_in_an_outage(
         let series = format!("redlock_requests_total{{outcome=\"{outcome}\"}}");
         assert!(metrics.contains(&series), "{metrics}");
     }
-    service.terminate();
+    service.signal(Signal::TERM);
     let log = String::from_utf8(service.ended().await.stdout).unwrap();
     assert!(log.contains("cannot connect"), "{log}");
 }
 
 #[tokio::test]
 async fn on_sigterm_the_web_example_finishes_its_request_and_releases_its_locks() {
-    let server = RedisServer::start().await.unwrap();
-    let service = Service::start(&server).await;
+    let shop = Shop::open().await;
+    let server = &shop.node;
+    let service = Service::start(&shop).await;
     let exists = async |key| !server.keys(key).await.is_empty();
     eventually(|| exists("leader")).await;
     let terminating = async {
         eventually(|| exists("redlock:fence:{order:1}")).await;
-        service.terminate();
+        service.signal(Signal::TERM);
     };
     let (paid, ()) = tokio::join!(service.send("POST /orders/1/pay"), terminating);
     assert_eq!(paid.0, 200);
@@ -116,6 +181,62 @@ async fn on_sigterm_the_web_example_finishes_its_request_and_releases_its_locks(
     assert_eq!(server.keys("*").await, server.keys("redlock:*").await);
 }
 
+#[tokio::test]
+async fn a_payment_is_charged_once_if_it_is_retried_after_409_and_after_200() {
+    let shop = Shop::open().await;
+    let (first, second) = (Service::start(&shop).await, Service::start(&shop).await);
+    let slow_provider = shop.block_writes("provider.db").await;
+    let payment = first.begin(PAY).await;
+    eventually(|| shop.order_is("unpaid")).await;
+    assert_eq!(second.send(PAY).await.0, 409);
+    drop(slow_provider);
+    assert_eq!(response(payment).await.0, 200);
+
+    second.until(PAY, 200).await;
+    first.until(PAY, 200).await;
+    assert_eq!(shop.charges().await, [1]);
+}
+
+#[tokio::test]
+async fn a_payment_keeps_its_lock_and_finishes_if_its_client_leaves_even_during_a_shutdown() {
+    let shop = Shop::open().await;
+    let (first, second) = (Service::start(&shop).await, Service::start(&shop).await);
+    let slow_provider = shop.block_writes("provider.db").await;
+    let payment = first.begin(PAY).await;
+    eventually(|| shop.order_is("unpaid")).await;
+    disconnect(payment).await;
+    first.signal(Signal::TERM);
+    // Gives a service that abandons the payment time to release its lock.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let lock = second.send("GET /orders/1/lock").await.1;
+    assert!(lock.starts_with("held by"), "{lock}");
+
+    drop(slow_provider);
+    assert!(first.ended().await.status.success());
+    assert!(shop.order_is("paid").await);
+    second.until(PAY, 200).await;
+    assert_eq!(shop.charges().await, [1]);
+}
+
+#[tokio::test]
+async fn a_payment_is_charged_once_if_its_holder_is_frozen_past_its_lease() {
+    let shop = Shop::open().await;
+    let (first, second) = (Service::start(&shop).await, Service::start(&shop).await);
+    let slow_provider = shop.block_writes("provider.db").await;
+    let payment = first.begin(PAY).await;
+    eventually(|| shop.order_is("unpaid")).await;
+    // The holder must not freeze while it still has SQLite's write lock.
+    let no_writer = shop.block_writes("orders.db").await;
+    first.signal(Signal::STOP);
+    drop((no_writer, slow_provider));
+
+    second.until(PAY, 200).await;
+    first.signal(Signal::CONT);
+    assert_eq!(response(payment).await.0, 503, "the late write is rejected");
+    first.until(PAY, 200).await;
+    assert_eq!(shop.charges().await, [2]);
+}
+
 #[test]
 fn the_guide_shows_parts_of_this_program() {
     let guide = Document::read("redlock/docs/guide.md");
@@ -124,5 +245,18 @@ fn the_guide_shows_parts_of_this_program() {
     assert!(shown.starts_with("async fn pay("), "{shown}");
     for part in shown.split("\n\n") {
         assert!(source.contains(part), "{part}");
+    }
+}
+
+#[test]
+fn the_web_example_uses_the_statements_of_the_readme() {
+    let readme = Document::read("redlock/README.md");
+    let source = include_str!("../src/orders.rs");
+    for line in readme.in_language("sql").next().unwrap().text.lines() {
+        let (statement, _comment) = line.split_once(';').unwrap();
+        let placeholder = |sql: String, name| sql.replace(name, "?");
+        let names = [":id", ":token", ":new"].into_iter();
+        let statement = names.fold(statement.to_owned(), placeholder);
+        assert!(source.contains(&format!("\"{statement}\"")), "{statement}");
     }
 }

@@ -21,8 +21,12 @@ pub const MAX_FENCE_FLOOR: u64 = MAX_TOKEN - (1 << 40);
 
 /// A number that increases every time a resource is locked, across all clients and nodes.
 ///
-/// To protect your data, store the largest token you have seen alongside it, and reject smaller
-/// ones. Tokens are below 2^53, so they fit in a `BIGINT` column or a JSON number.
+/// To protect your data, *claim* it before you read it, by storing your token unless a larger one
+/// is already there. Then write only if the stored token is still yours. If you stored the token
+/// only with your write, a paused holder could still write after your read, and you would overwrite
+/// its change. [The guide](crate::guide#fencing) has the SQL.
+///
+/// Tokens are below 2^53, so they fit in a `BIGINT` column or a JSON number.
 ///
 /// ```
 /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {

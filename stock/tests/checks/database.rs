@@ -3,6 +3,7 @@
 mod carts;
 mod consistency;
 mod fences;
+mod fencing_recipe;
 mod inventory;
 mod order_model;
 mod orders;

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use sqlx::{AssertSqlSafe, Connection as _, Executor as _, SqliteConnection};
 use testkit::documents::{Document, all};
 use testkit::{Port, RedisServer, SqlServer};
 
@@ -14,7 +13,7 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("README.md", "rust", "examples/quickstart"),
     ("README.md", "toml", "examples/quickstart"),
     ("redlock/README.md", "rust,no_run", "examples/quickstart"),
-    ("redlock/README.md", "sql", "this file"),
+    ("redlock/README.md", "sql", "fencing_recipe.rs"),
     ("redlock/README.md", "toml", "examples/quickstart"),
     ("redlock/docs/command.md", "crontab", "redlock's tests"),
     ("redlock/docs/command.md", "ini", "redlock's tests"),
@@ -22,6 +21,7 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("redlock/docs/comparison.md", "rust", "redlock's tests"),
     ("redlock/docs/guide.md", "rust", "doc tests"),
     ("redlock/docs/guide.md", "rust,ignore", "examples/web"),
+    ("redlock/docs/guide.md", "sql", "fencing_recipe.rs"),
     ("redlock/docs/operating.md", "text", "redlock's tests"),
     ("stock/README.md", "rust", "doc tests"),
     ("stock/README.md", "toml", "this file"),
@@ -176,26 +176,5 @@ async fn every_stock_command_mentioned_in_the_docs_exists() {
                 String::from_utf8_lossy(&output.stderr)
             );
         }
-    }
-}
-
-#[tokio::test]
-async fn the_fenced_update_in_the_redlock_readme_rejects_smaller_tokens() {
-    let readme = Document::read("redlock/README.md");
-    let update = &readme.in_language("sql").next().unwrap().text;
-    let mut database = SqliteConnection::connect("sqlite::memory:").await.unwrap();
-    let table = "CREATE TABLE orders (id INTEGER, state TEXT, fence INTEGER); INSERT INTO orders VALUES (1, 'new', 7)";
-    database.execute(table).await.unwrap();
-    for (token, taken) in [(8, 1), (7, 0), (8, 1)] {
-        let update = sqlx::query(AssertSqlSafe(update.as_str()))
-            .bind("paid")
-            .bind(token)
-            .bind(1)
-            .bind(token);
-        assert_eq!(
-            update.execute(&mut database).await.unwrap().rows_affected(),
-            taken,
-            "token {token}"
-        );
     }
 }

@@ -1,6 +1,7 @@
 # Scrapes both instances of docker-compose.yml, with the `monitor` token in config/token.
 global:
   scrape_interval: 5s
+  evaluation_interval: 5s
 
 rule_files: [/etc/prometheus/alerts.yaml]
 

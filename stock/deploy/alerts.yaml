@@ -1,4 +1,6 @@
 # Alerts for Prometheus: name this file under `rule_files`, and the scrape job `stock`. docs/monitoring.md explains what to do.
+# Scrape at least once a minute, because a rate needs two samples. Keep a rate's window shorter than the alert's `for`, or
+# a brief problem starts the alert after it is over.
 groups:
   - name: stock
     rules:
@@ -8,6 +10,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is not responding"
+      - alert: StockNoInstanceUp
+        # Unlike StockInstanceDown, this also fires if Prometheus finds no target, as when every pod is gone.
+        expr: absent(up{job="stock"} == 1)
+        # Longer than a new Prometheus takes for its first scrape.
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "No instance is responding"
       - alert: StockDatabaseDown
         expr: max by (instance) (stock_database_up) == 0
         for: 30s
@@ -51,21 +61,21 @@ groups:
       - alert: StockRequestsFail
         # Changes also count by themselves, because the reads of product pages can outnumber them by far.
         expr: >-
-          sum(rate(stock_http_requests_total{status=~"5.."}[5m])) > 0.01 * sum(rate(stock_http_requests_total[5m]))
-          or sum(rate(stock_http_requests_total{method=~"POST|PUT", route=~"/v1/.*", status=~"5.."}[5m]))
-          > 0.01 * sum(rate(stock_http_requests_total{method=~"POST|PUT", route=~"/v1/.*"}[5m]))
+          sum(rate(stock_http_requests_total{status=~"5.."}[2m])) > 0.01 * sum(rate(stock_http_requests_total[2m]))
+          or sum(rate(stock_http_requests_total{method=~"POST|PUT", route=~"/v1/.*", status=~"5.."}[2m]))
+          > 0.01 * sum(rate(stock_http_requests_total{method=~"POST|PUT", route=~"/v1/.*"}[2m]))
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: "Over 1% of requests, or of changes, are failing"
       - alert: StockSlow
-        expr: histogram_quantile(0.99, sum by (le) (rate(stock_http_request_seconds_bucket{method="POST"}[5m]))) > 0.5
+        expr: histogram_quantile(0.99, sum by (le) (rate(stock_http_request_seconds_bucket{method="POST"}[2m]))) > 0.5
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Over 1% of changes take longer than half a second"
       - alert: StockOverloaded
-        expr: sum by (instance) (rate(stock_http_problems_total{code="overloaded"}[5m])) > 0
+        expr: sum by (instance) (rate(stock_http_problems_total{code="overloaded"}[2m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -66,6 +66,24 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: stock, instance: a }
             exp_annotations: { summary: "a is not responding" }
+  - name: one of two pods is deleted, and later the other
+    interval: 1m
+    input_series:
+      - series: up{job="stock", instance="a"}
+        values: 1 stale
+      - series: up{job="stock", instance="b"}
+        values: 1+0x9 stale
+      - series: up{job="other", instance="c"}
+        values: 1+0x30
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: StockNoInstanceUp
+        exp_alerts: []
+      - eval_time: 12m
+        alertname: StockNoInstanceUp
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations: { summary: No instance is responding }
   - name: the only host of a quiet shop restarts, and later stays down
     interval: 1m
     input_series:

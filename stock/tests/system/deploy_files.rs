@@ -1,5 +1,7 @@
 //! The files for Kubernetes, Prometheus and Grafana match the service.
 
+mod timelines;
+
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;

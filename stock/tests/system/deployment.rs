@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use rustix::process::Signal;
 use serde_json::json;
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
 use testkit::{Proxy, RedisServer, SqlDatabase, SqlServer};
@@ -12,6 +13,7 @@ use crate::support::deployment::{Balancer, Instance, settings};
 use crate::support::followed::insert;
 use crate::support::http::http_client;
 use crate::support::load::Load;
+use crate::support::service::Client;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -49,6 +51,13 @@ async fn a_rolling_update_behind_a_proxy_fails_no_request() {
         load.until_answered(100).await;
     }
     assert_eq!(load.end().await, [""; 0]);
+
+    // Unlike nginx, this proxy stops using a frozen instance.
+    instances[0].service.signal(Signal::STOP);
+    balancer.until_ready(2).await;
+    for _ in &instances {
+        Client::new(balancer.url()).get("/v1/stocks").await.ok();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,16 +1,19 @@
-//! Two instances behind the manual's block for nginx, and the example's checkout as their client.
+//! Two instances behind the manual's block for nginx.
 
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
+use futures_util::future::join_all;
+use rustix::process::Signal;
 use serde_json::json;
 use tempfile::TempDir;
 use testkit::documents::Document;
 use testkit::{Port, Process, RedisServer, eventually_within};
 
 use crate::support::backends::Backend;
+use crate::support::changes::after;
 use crate::support::checkout::{Checkout, Held, Payment};
 use crate::support::deployment::{Instance, settings};
 use crate::support::service::Client;
@@ -33,7 +36,7 @@ struct Nginx {
 }
 
 impl Nginx {
-    async fn start(instances: &[Instance; 2]) -> Self {
+    async fn start(instances: [&Instance; 2]) -> Self {
         let folder = TempDir::new().unwrap();
         let port = Port::draw().unwrap();
         let manual = Document::read("stock/docs/deploying.md");
@@ -108,7 +111,7 @@ async fn no_order_is_lost_behind_nginx_during_a_rolling_restart_and_a_kill() {
         Instance::start(&settings).await,
         Instance::start(&settings).await,
     ];
-    let nginx = Nginx::start(&instances).await;
+    let nginx = Nginx::start(instances.each_ref()).await;
     let records = json!({"records": [{"sku": "TEE", "stock": 1_000_000}]});
     Client::new(&nginx.url())
         .post("/v1/stocks", records)
@@ -145,4 +148,37 @@ async fn no_order_is_lost_behind_nginx_during_a_rolling_restart_and_a_kill() {
     ] {
         assert_eq!(backend.run_sql(count).await, [Some(paid)], "{count}");
     }
+}
+
+/// One test has both cases, because each takes a minute.
+#[tokio::test(flavor = "multi_thread")]
+async fn nginx_waits_for_the_longest_poll_but_also_for_a_frozen_instance() {
+    let (healthy, frozen) = (Instance::start(&[]).await, Instance::start(&[]).await);
+    healthy.service.client.make(1, 5).await;
+    let for_polls = Nginx::start([&healthy, &healthy]).await;
+    let for_changes = Nginx::start([&healthy, &frozen]).await;
+    frozen.service.signal(Signal::STOP);
+
+    // The changes go to an unknown record, so that they end no poll.
+    let client = Client::new(&for_changes.url());
+    let change = async |_| client.change(2, "add", json!({"quantity": 1})).await.status;
+    let changes = join_all((0..2).map(change));
+    let client = Client::new(&for_polls.url());
+    let path = after(&client.get("/v1/changes").await.ok()) + "&wait=60";
+    // A poll can end just before its time or just after it, so these start at different moments.
+    let polls = join_all((0..100).map(async |number| {
+        tokio::time::sleep(Duration::from_millis(7 * number)).await;
+        client.get(&path).await.status
+    }));
+    let (mut changes, polls) = tokio::join!(changes, polls);
+
+    assert_eq!(polls, [200; 100]);
+    // nginx would hide a timeout by repeating the poll at the other instance.
+    assert!(
+        !for_polls.log().contains("timed out"),
+        "{}",
+        for_polls.log()
+    );
+    changes.sort_unstable();
+    assert_eq!(changes, [404, 504]);
 }

@@ -181,7 +181,7 @@ pub enum LevelsError {
     #[error(
         "cannot reset the stock to {}, with {locked} locked and {reserved} \
          reserved: count those too. If units are missing, `remove` the available ones, then \
-         `unlock` or `release` orders and count again",
+         `unlock` or `release` orders in the same basket as the count, or their units go on sale",
         count_of(*quantity, "unit")
     )]
     BelowCommitted {

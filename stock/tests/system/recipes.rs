@@ -267,3 +267,45 @@ $ stock check
     let here = format!(":{}", port.number());
     page.run(&shell_with_stock(&port), &[(":8080", &here)]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_buyer_gets_a_missing_unit_between_the_steps_for_a_shortage() {
+    let recipes = Recipes::run();
+    let steps = &recipes.0[recipes.position("shortage-1")..recipes.position("55-cart-1")];
+    let site = recipes.until("shortage-1").await;
+    let cart = json!({"request_id": "62-cart-1", "lines": [{"sku": "VASE", "quantity": 1}]});
+    for step in steps {
+        site.send(step).await.ok();
+        let buyer = site.post("/v1/orders/62/lock", cart.clone()).await;
+        buyer.is_problem(409, "insufficient_stock");
+    }
+    for level in ["stock", "reserved_stock"] {
+        assert_eq!(site.sum("sku=VASE", &[level]).await, 1, "{level}");
+    }
+
+    // The buyer is faster than the first step, so that order is given up too.
+    let site = recipes.until("shortage-1").await;
+    site.post("/v1/orders/62/lock", cart).await.ok();
+    site.send(&steps[0])
+        .await
+        .is_problem(409, "insufficient_stock");
+    let nothing_removed = (r#""expected_stock":2"#, r#""expected_stock":3"#);
+    let mut count = recipes.event("shortage-2", &[nothing_removed]);
+    site.send(&count).await.is_problem(409, "below_committed");
+    assert_eq!(site.sum("sku=VASE", &["available_stock"]).await, 0);
+    let unlock = json!({"sku": "VASE", "operation": "unlock", "quantity": 1, "order_id": "62"});
+    count.body["operations"]
+        .as_array_mut()
+        .unwrap()
+        .insert(0, unlock);
+    site.send(&count).await.ok();
+    assert_eq!(site.sum("sku=VASE", &["stock", "available_stock"]).await, 1);
+
+    // The counted vase is shipped between the steps, and must not come back.
+    let site = recipes.until("shortage-2").await;
+    let parcel = json!({"request_id": "60-parcel-1"});
+    site.post("/v1/orders/60/deduct", parcel).await.ok();
+    site.send(&steps[1])
+        .await
+        .is_problem(409, "version_conflict");
+}

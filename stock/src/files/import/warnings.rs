@@ -77,7 +77,8 @@ pub(super) fn shortage_warning(plan: &RowPlan, columns: &Columns) -> Option<RowP
     plan.has_shortage.then(|| {
         let cause = format!(
             "orders hold more of {} than this quantity, and keep their units. If an order expires \
-             or is cancelled, its units go back on sale, so set the stock again then",
+             or is cancelled, its units go back on sale, so `unlock` or `release` the missing units in \
+             the same basket as a `reset` to this quantity",
             plan.row.name
         );
         let warning = plan

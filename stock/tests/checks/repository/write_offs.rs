@@ -32,7 +32,8 @@ async fn a_write_off_removes_available_units_but_never_those_held_by_orders(subj
         .expect_err("too few")
         .to_string();
     assert!(
-        advice.contains("`remove` the available") && advice.contains("`release`"),
+        advice.contains("`remove` the available")
+            && advice.contains("`release` orders in the same basket as the count"),
         "{advice}"
     );
 
@@ -52,18 +53,11 @@ async fn a_write_off_removes_available_units_but_never_those_held_by_orders(subj
         (Operation::Reset, quantity(4))
     );
 
-    repository
-        .change(of_order(Operation::Release, 1))
-        .await
-        .expect("refunded");
+    let basket = Request::batch(vec![of_order(Operation::Release, 1), count]);
+    let counted = repository.apply(basket).await;
     assert_eq!(
-        repository
-            .change(count)
-            .await
-            .expect("counted")
-            .levels
-            .available(),
-        0
+        levels_of(&counted.expect("counted")).last(),
+        Some(&(0, 0, 3))
     );
     reconciled_audit(&subject.store, key).await;
 }

@@ -87,6 +87,7 @@ async fn an_import_below_ordered_units_leaves_none_available_with_the_advised_fl
         let said = shop.apply_with(file, &flags).await;
         said.is(0, summary)
             .has_error("warning: line 2", "orders hold more of `CART`")
+            .has_error("warning: line 2", "in the same basket")
             .has_messages(2);
         let right = [("CART", 1), ("PAID", 3), ("ENOUGH", 4)];
         assert_eq!(shop.levels().await, levels(&right));

@@ -15,7 +15,10 @@ const API_INTRODUCTION: &str = "Tracks the stock of each item in each warehouse.
     locked for an unpaid order, or reserved for a paid one.\n\nEvery change needs a `request_id`, \
     in the body or as an `Idempotency-Key` header. Retrying is safe: a repeated request changes \
     nothing, and returns the original response. Errors are `application/problem+json` objects \
-    with a stable `code`.";
+    with a stable `code`.\n\nThe examples build on each other. To try them, start with \
+    `POST /v1/stocks`, `PUT /v1/stocks/{variant_id}/{warehouse_id}` and \
+    `POST /v1/stocks/{variant_id}/{warehouse_id}/{operation}`. Then take an order through `/lock`, \
+    `/extend`, `/unlock`, `/reserve`, `/release`, `/deduct`, `/return` and `/cancel`.";
 
 const TOKEN_DESCRIPTION: &str = "Send `STOCK_API_TOKEN`, or a token from `STOCK_TOKENS`. A `read` token can \
     read and list records, and an `order` token can also read and change orders. A `monitor` \

@@ -134,33 +134,54 @@ async fn the_request_examples_also_work_after_the_quick_start() {
     send_examples(&service.client).await;
 }
 
-/// Sends the example of every request that has a body, in the order of an order's life.
+/// Sends the example of every request: first those that the introduction names, and then the others
+/// from top to bottom, as `/docs` shows them.
 async fn send_examples(client: &Client) {
-    let mut description = client.get("/openapi.json").await.ok();
-    let record = "/v1/stocks/{variant_id}/{warehouse_id}";
-    let verbs = [
-        "lock", "extend", "unlock", "reserve", "release", "deduct", "return", "cancel",
-    ];
-    let mut routes = vec![record.to_owned(), format!("{record}/{{operation}}")];
-    routes.extend(["/v1/operations", "/v1/stocks", "/v1/skus/rename"].map(str::to_owned));
-    routes.extend(verbs.map(|verb| format!("/v1/orders/{{order_id}}/{verb}")));
-    for route in routes {
-        let method = if route == record { "put" } else { "post" };
-        let operation = description["paths"][&route][method].take();
-        let mut path = route;
-        for parameter in operation["parameters"].as_array().into_iter().flatten() {
-            let name = format!("{{{}}}", parameter["name"].as_str().unwrap());
-            path = path.replace(&name, parameter["example"].to_string().trim_matches('"'));
+    let description = client.get("/openapi.json").await.ok();
+    let introduction = description["info"]["description"].as_str().unwrap();
+    let mut routes = Vec::new();
+    for quoted in introduction.split('`').skip(1).step_by(2) {
+        if let Some((method, route)) = quoted.split_once(' ') {
+            routes.push((method.to_lowercase(), route.to_owned()));
+        } else if quoted.starts_with('/') {
+            routes.push(("post".into(), format!("/v1/orders/{{order_id}}{quoted}")));
         }
-        let content = &operation["requestBody"]["content"]["application/json"];
-        let schema = content["schema"]["$ref"].as_str().unwrap();
-        let of_schema = description.pointer(&format!("{}/example", &schema[1..]));
-        let body = content.get("example").or(of_schema).unwrap().clone();
-        match method {
-            "put" => client.put(&path, body).await.ok(),
-            _ => client.post(&path, body).await.ok(),
-        };
     }
-    let left_out = description["paths"].to_string();
-    assert!(!left_out.contains("requestBody"), "an example was not sent");
+    for tag in description["tags"].as_array().unwrap() {
+        for (route, methods) in description["paths"].as_object().unwrap() {
+            for (method, operation) in methods.as_object().unwrap() {
+                let next = (method.clone(), route.clone());
+                if operation["tags"][0] == tag["name"] && !routes.contains(&next) {
+                    routes.push(next);
+                }
+            }
+        }
+    }
+    assert!(routes.len() >= 27, "{routes:?}");
+    for (method, route) in routes {
+        send_example(client, &description, &method, &route).await;
+    }
+}
+
+async fn send_example(client: &Client, description: &Value, method: &str, route: &str) {
+    let operation = &description["paths"][route][method];
+    let mut path = route.to_owned();
+    for parameter in operation["parameters"].as_array().into_iter().flatten() {
+        let name = parameter["name"].as_str().unwrap();
+        let example = parameter["example"].to_string();
+        let example = example.trim_matches(['"', '[', ']']);
+        path = path.replace(&format!("{{{name}}}"), example);
+        if parameter["in"] == "query" && parameter["required"] == true {
+            path += &format!("?{name}={example}");
+        }
+    }
+    let mut request = client.ask(method.to_uppercase().parse().unwrap(), &path);
+    let content = &operation["requestBody"]["content"]["application/json"];
+    if let Some(schema) = content["schema"]["$ref"].as_str() {
+        let of_schema = description.pointer(&format!("{}/example", &schema[1..]));
+        request = request.json(content.get("example").or(of_schema).unwrap());
+    }
+    // Leaves the body unread, because a stream never ends.
+    let status = request.send().await.unwrap().status();
+    assert!(status.is_success(), "{method} {path}: {status}");
 }

@@ -66,7 +66,7 @@ codes! {
     RequestConflict 409 "request_conflict" "the request id was already used for a different request",
     VersionConflict 409 "version_conflict" "the record does not match `version` or `expected_stock`",
     AlreadyExists 409 "already_exists" "the record exists with a different `product_id` or `stock`, the SKU belongs to another variant, or the variant already has another SKU",
-    ChangesPruned 410 "changes_pruned" "changes after this cursor were pruned, or the database was restored, so read all records again",
+    ChangesPruned 410 "changes_pruned" "changes after this cursor were pruned, or the database was restored, so discard your copy and read all records again",
     PayloadTooLarge 413 "payload_too_large" "the body is too large",
     UnsupportedMediaType 415 "unsupported_media_type" "the body is not `application/json`",
     MisdirectedRequest 421 "misdirected_request" "the service does not recognize the host name in the request",

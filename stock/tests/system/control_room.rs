@@ -2,6 +2,7 @@
 //! nothing from other hosts, and logs no errors.
 
 mod demo;
+mod event_source;
 mod stub;
 mod views;
 

@@ -54,11 +54,13 @@ pub(super) struct ChangesQuery {
 ///
 /// Each change is delivered once, and a record's changes arrive in `version` order. To start, omit
 /// `after`, which returns only the latest cursor. Then read all the records, and poll any instance
-/// for changes after that cursor. You get 410 if an unread change was pruned.
+/// for changes after that cursor. You get 410 if an unread change was pruned or the database was
+/// restored. Then discard your copy, and start over.
 ///
 /// To receive the same responses as an endless stream of server-sent events, prefer
 /// `text/event-stream` to JSON in `Accept`. Each event's id is its cursor, which browsers send as
-/// `Last-Event-ID` when they reconnect.
+/// `Last-Event-ID` when they reconnect. They give up after an error status, so you must then open
+/// a new stream with your last cursor as `after`.
 #[utoipa::path(
     get, path = "/v1/changes", tag = "changes", params(ChangesQuery),
     responses((status = 200, description = "The next changes, at most 1,000",

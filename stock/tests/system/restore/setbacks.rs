@@ -126,14 +126,19 @@ async fn restored_ends_the_cursors(operator: &Operator) {
     for _ in 0..2 {
         sell(&program.client, 2, 5).await;
         let cursor = newest(&program.client).await;
+        let copy = program.client.get("/v1/stocks/2/0").await.ok();
         program.kill();
 
         operator.restore_and_check().await;
         program = operator.serve().await;
+        // A consumer that kept its copy would skip this record as older.
+        let restored = program.client.get("/v1/stocks/2/0").await.ok();
+        assert!(restored["version"].as_u64() < copy["version"].as_u64());
         sell(&program.client, 2, 10).await;
         let gone = program.client.get(&cursor).await;
         gone.is_problem(410, "changes_pruned");
         gone.has_detail("restore");
+        gone.has_detail("discard your copy");
         assert_new_cursor_works(&program.client).await;
     }
 }

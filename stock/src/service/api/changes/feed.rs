@@ -133,7 +133,8 @@ impl HeadRead {
         after: ChangeCursor,
     ) -> Result<Arc<FeedResponse>, Problem> {
         let gone = |cause: &str| {
-            let detail = format!("{cause}: get a new cursor, and read all records again");
+            let detail =
+                format!("{cause}: discard your copy, get a new cursor, and read all records again");
             Problem::new(Code::CHANGES_PRUNED, detail)
         };
         if !self.head.has_reached(&after) {

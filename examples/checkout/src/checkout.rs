@@ -90,7 +90,8 @@ impl Checkout {
     /// this then with the invoice number, and not again when the money arrives.
     ///
     /// `cart` must be stored with the payment, and stay as it was even if the order is changed
-    /// later.
+    /// later. Store a result of `Keep` there too, and ignore further notices of that payment:
+    /// after the database has lost changes, this call could return `Refund` for a shipped order.
     pub(crate) fn pay(&self, order: &str, payment: &str, cart: &Cart) -> Result<Payment> {
         let lines = stocked_lines(cart);
         if lines.is_empty() {

@@ -71,7 +71,10 @@ impl Restore {
                 "Redis still has newer records: if you use resident, empty the Redis database",
             )?;
         }
-        print_line("units that were sold after the backup are on sale again")?;
+        print_line(
+            "units that were sold after the backup are on sale again: hold back customers and \
+             payment notifications until you have resent the lost requests (see docs/backup.md)",
+        )?;
         print_line(
             "before you start an instance, run `stock cache clear --restored` and `stock check`",
         )?;

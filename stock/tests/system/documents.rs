@@ -29,7 +29,7 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     (
         "stock/docs/backup.md",
         "sql",
-        "checks/database/retention.rs",
+        "restore.rs and checks/database/retention.rs",
     ),
     ("stock/docs/clusters.md", "ini", "checks/clusters.rs"),
     ("stock/docs/clusters.md", "sh", "checks/clusters/rebuild.rs"),

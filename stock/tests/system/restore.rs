@@ -1,6 +1,7 @@
 //! Backups during a sale, taken and restored by the commands of the manual, on servers with their
 //! own defaults.
 
+mod lost_requests;
 mod manual;
 mod setbacks;
 
@@ -12,7 +13,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 use testkit::{SqlServer, eventually_within};
 
-use self::manual::Operator;
+use self::manual::{Operator, block};
 
 const VARIANTS: [u64; 3] = [1, 2, 3];
 
@@ -143,6 +144,7 @@ async fn stock_restore_names_the_step_that_ends_the_cursors_of_the_feed() {
 
     let said = operator.run(&operator.restore).await;
     assert!(said.contains("`stock cache clear --restored`"), "{said}");
+    assert!(said.contains("payment notifications"), "{said}");
 }
 
 #[tokio::test]
@@ -173,5 +175,30 @@ mod containers {
         let only_tls = "ALTER USER stock@'%' REQUIRE SSL";
         server.query("", only_tls).await.unwrap();
         operator.run("stock check").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn later_orders_survive_a_restore_on_mysql_and_a_switch_to_mariadb_and_back() {
+        let builder = SqlServer::builder().own_defaults();
+        let mysql = builder.start_container().await.unwrap();
+        let mariadb = builder.start().await.unwrap();
+        let on_mysql = Operator::of_new(&mysql).await.with_old_server(&mariadb);
+        let on_mariadb = Operator::of_new(&mariadb).await.with_old_server(&mysql);
+        lost_requests::assert_restore_keeps_later_orders(&on_mysql).await;
+        let item = "printf 'sku,stock\\n茶碗-🍵,5\\n' | stock import - --apply";
+        on_mysql.run(item).await;
+        let before = on_mysql.run("stock export").await;
+
+        on_mariadb.run(&block("rows.sql")).await;
+        on_mysql
+            .query("DROP DATABASE stock; CREATE DATABASE stock")
+            .await;
+        on_mysql.run(&block("rows.sql")).await;
+        for operator in [on_mariadb, on_mysql] {
+            assert_eq!(operator.run("stock export").await, before);
+            operator.check().await;
+            let program = operator.serve().await;
+            program.client.get("/v1/requests/5-paid").await.ok();
+        }
     }
 }

@@ -264,7 +264,7 @@ async fn the_documented_query_finds_the_stock_of_a_past_date_even_after_pruning(
     make(repository.as_ref(), 3).await;
 
     let manual = testkit::documents::Document::read("stock/docs/backup.md");
-    let query = &manual.in_language("sql").next().unwrap().text;
+    let query = &manual.in_language("sql").last().unwrap().text;
     // Keep only the column of the stock, because `run_sql` returns the first one.
     let query = query.replace("skus.sku, stocks.variant_id, stocks.warehouse_id,", "");
     let query = query.replace("2027-01-01", "2020-01-01");

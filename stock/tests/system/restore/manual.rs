@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
+use sqlx::sqlite::{SqliteConnectOptions, SqliteRow};
+use sqlx::{AssertSqlSafe, ConnectOptions as _, Row as _};
 use tempfile::TempDir;
 use testkit::SqlServer;
 use testkit::documents::{Document, UNSET_SETTINGS};
@@ -11,11 +13,13 @@ use tokio::process::Command;
 use crate::support::cluster;
 use crate::support::program::{STOCK, Service};
 
+const MANUAL: &str = "stock/docs/backup.md";
+
 /// An operator's shell, in an empty folder.
 pub(super) struct Operator {
     folder: TempDir,
     url: String,
-    /// Shell functions that lead `mysql` and `mysqldump` to the server.
+    /// Shell functions that lead `mysql` and `mysqldump` to the servers. Empty for SQLite.
     clients: String,
     /// The manual's commands for this database.
     pub(super) backup: String,
@@ -43,25 +47,24 @@ impl Operator {
         Self::of(server)
     }
 
-    /// A server in a container is used with its own tools. They ignore the user's option files.
+    /// This server is the manual's host `db`.
     pub(super) fn of(server: &SqlServer) -> Self {
-        let (run, port) = match server.container_name() {
-            Some(name) => (format!("docker exec --interactive {name}"), 3306),
-            None => ("command".to_owned(), server.port()),
-        };
-        let client = |name| {
-            format!(
-                r#"{name}() {{ {run} {name} --no-defaults --port={port} "${{@/--host=db/--host=127.0.0.1}}"; }}"#
-            )
-        };
+        let by_host = r#"mysql() { "on_${1#--host=}" mysql "${@:2}"; }
+            mysqldump() { "on_${1#--host=}" mysqldump "${@:2}"; }"#;
         Self {
             folder: TempDir::new().unwrap(),
             url: format!("mysql://stock:secret@{}/stock", server.addr()),
-            clients: ["mysql", "mysqldump"].map(client).join("\n"),
-            backup: block("mysqldump "),
-            restore: block("mysql "),
+            clients: format!("{by_host}\n{}", shell_function_for("db", server)),
+            backup: block("monday.part"),
+            restore: block("stock_trial"),
             file: "monday.sql",
         }
+    }
+
+    /// Adds the host `old`.
+    pub(super) fn with_old_server(mut self, server: &SqlServer) -> Self {
+        self.clients += &shell_function_for("old", server);
+        self
     }
 
     pub(super) fn backup_file(&self) -> PathBuf {
@@ -98,14 +101,77 @@ impl Operator {
     /// Restores the backup, and takes the steps after it.
     pub(super) async fn restore_and_check(&self) {
         self.run(&self.restore).await;
+        self.check().await;
+    }
+
+    /// Runs the command that follows a restore.
+    pub(super) async fn check(&self) {
         let said = self.run(&block("stock check")).await;
         assert!(said.contains("is consistent"), "{said}");
     }
+
+    /// Saves the current database. With SQLite, the restore does that itself.
+    pub(super) async fn save(&self) {
+        if !self.is_sqlite() {
+            self.run(&block("stock_saved")).await;
+        }
+    }
+
+    /// Runs the manual's query, and returns the request id and the order of each lost change.
+    pub(super) async fn lost_changes(&self) -> Vec<[String; 2]> {
+        let manual = Document::read(MANUAL);
+        let mut sql = manual.in_language("sql").next().unwrap().text.clone();
+        if self.is_sqlite() {
+            let attach = manual.commands_of("ATTACH").next().unwrap();
+            let folder = format!("'{}/stock.db", self.folder.path().display());
+            sql = format!("{}; {sql}", attach.replace("'stock.db", &folder));
+        }
+        self.query(&sql).await
+    }
+
+    /// Runs statements as the administrator, and returns the first two cells of each row.
+    pub(super) async fn query(&self, sql: &str) -> Vec<[String; 2]> {
+        if self.is_sqlite() {
+            let options = SqliteConnectOptions::new().filename(self.folder.path().join("stock.db"));
+            let mut connection = options.connect().await.unwrap();
+            let rows = sqlx::raw_sql(AssertSqlSafe(sql)).fetch_all(&mut connection);
+            let cells = |row: SqliteRow| [0, 1].map(|cell| row.get_unchecked(cell));
+            return rows.await.unwrap().into_iter().map(cells).collect();
+        }
+        let client = "mysql --host=db --user=root --skip-column-names stock";
+        let rows = self.run(&format!("{client} <<'END'\n{sql}\nEND")).await;
+        let cells = |row: &str| [0, 1].map(|cell| row.split('\t').nth(cell).unwrap().to_owned());
+        rows.lines().map(cells).collect()
+    }
+
+    fn is_sqlite(&self) -> bool {
+        self.clients.is_empty()
+    }
+}
+
+/// Defines `on_HOST`, which runs a client against this server. A server in a container is used with
+/// its own clients. They ignore the user's option files.
+fn shell_function_for(host: &str, server: &SqlServer) -> String {
+    let (run, port) = match server.container_name() {
+        Some(name) => (format!("docker exec --interactive {name}"), 3306),
+        None => ("command".to_owned(), server.port()),
+    };
+    let options = format!("--no-defaults --host=127.0.0.1 --port={port}");
+    format!("on_{host}() {{ {run} \"$1\" {options} \"${{@:2}}\"; }}\n")
+}
+
+/// The numbered steps of a restore.
+pub(super) fn restore_steps() -> Vec<String> {
+    let manual = Document::read(MANUAL).text;
+    let (_, section) = manual.split_once("\n## Restore\n").unwrap();
+    let mut paragraphs = section.split("\n\n");
+    let list = paragraphs.find(|text| text.starts_with("1. ")).unwrap();
+    Vec::from_iter(list.replace("\n   ", " ").lines().map(str::to_owned))
 }
 
 /// The first block with these words.
-fn block(words: &str) -> String {
-    let manual = Document::read("stock/docs/backup.md");
+pub(super) fn block(words: &str) -> String {
+    let manual = Document::read(MANUAL);
     let found = manual.in_language("sh").find(|it| it.text.contains(words));
     found.expect(words).text.clone()
 }

@@ -20,7 +20,7 @@ use metrics_exporter_prometheus::PrometheusBuilder;
 use redlock::{LockError, LockState, Redlock};
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePool};
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tokio_util::task::TaskTracker;
 
 use crate::orders::Orders;
@@ -79,12 +79,11 @@ async fn pay(State(shop): State<Shop>, Path(id): Path<i64>) -> Result<String, Ap
 }
 
 async fn pay_once(shop: Shop, id: i64) -> anyhow::Result<()> {
-    let request = shop.redlock.try_lock(format!("order:{id}"));
-    let guard = request.max_hold(60 * SECOND).await?; // in case the provider hangs
+    let guard = shop.redlock.try_lock(format!("order:{id}")).await?;
     if shop.orders.claim_and_read(id, guard.fence()).await? == "unpaid" {
         // After a crash or a pause, the next holder repeats this call with the same key.
         let idempotency_key = format!("order-{id}");
-        shop.provider.charge(&idempotency_key).await?;
+        timeout(60 * SECOND, shop.provider.charge(&idempotency_key)).await??;
         shop.orders.write(id, guard.fence(), "paid").await?;
     }
     Ok(())

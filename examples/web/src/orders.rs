@@ -10,8 +10,11 @@ pub struct Orders(SqlitePool);
 impl Orders {
     pub async fn open() -> sqlx::Result<Self> {
         let database = crate::open_database("orders.db").await?;
-        let table = "CREATE TABLE IF NOT EXISTS orders
-            (id BIGINT PRIMARY KEY, state TEXT NOT NULL, fence BIGINT NOT NULL DEFAULT 0)";
+        let table = "CREATE TABLE IF NOT EXISTS orders (
+            id BIGINT PRIMARY KEY,
+            state TEXT NOT NULL CHECK (state IN ('unpaid', 'paid')),
+            fence BIGINT NOT NULL DEFAULT 0
+        )";
         query(table).execute(&database).await?;
         Ok(Self(database))
     }

@@ -18,6 +18,7 @@ impl Provider {
     /// Takes the money once for each key, and only counts further requests. Real providers forget
     /// a key after a while, so the shop must also remember what is paid.
     pub async fn charge(&self, idempotency_key: &str) -> sqlx::Result<()> {
+        println!("charging {idempotency_key}");
         tokio::time::sleep(crate::SECOND / 2).await;
         let charge = "INSERT INTO charges (idempotency_key) VALUES (?)
             ON CONFLICT DO UPDATE SET requests = requests + 1";

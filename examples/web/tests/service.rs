@@ -9,7 +9,7 @@ use sqlx::{ConnectOptions as _, Executor as _, SqliteConnection};
 use tempfile::TempDir;
 use testkit::documents::Document;
 use testkit::{Mode, PATIENCE, Port, Proxy, RedisServer, eventually};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 
@@ -37,18 +37,17 @@ impl Shop {
         options.busy_timeout(PATIENCE).connect().await.unwrap()
     }
 
-    /// Makes every write to a database wait until the returned connection is dropped.
-    async fn block_writes(&self, file: &str) -> SqliteConnection {
-        let mut connection = self.connect(file).await;
+    /// Makes every charge wait until the returned connection is dropped.
+    async fn stall_provider(&self) -> SqliteConnection {
+        let mut connection = self.connect("provider.db").await;
         connection.execute("BEGIN IMMEDIATE").await.unwrap();
         connection
     }
 
-    /// Whether the order is in this state, and a holder has claimed it.
-    async fn order_is(&self, state: &str) -> bool {
-        let query = sqlx::query("SELECT 1 FROM orders WHERE state = ? AND fence > 0").bind(state);
+    async fn order_state(&self) -> String {
+        let query = sqlx::query_scalar("SELECT state FROM orders");
         let mut orders = self.connect("orders.db").await;
-        query.fetch_optional(&mut orders).await.unwrap().is_some()
+        query.fetch_one(&mut orders).await.unwrap()
     }
 
     /// Returns how many requests the provider got for each payment that it took.
@@ -96,6 +95,23 @@ impl Service {
         let mut stream = TcpStream::connect(self.port.addr()).await.unwrap();
         let request = format!("{request} HTTP/1.0\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
+        stream
+    }
+
+    /// Sends [`PAY`], and returns once the service is calling the provider.
+    async fn begin_payment(&mut self) -> TcpStream {
+        let stream = self.begin(PAY).await;
+        let mut lines = BufReader::new(self.process.stdout.as_mut().unwrap()).lines();
+        let charging = async {
+            while !lines
+                .next_line()
+                .await
+                .unwrap()
+                .unwrap()
+                .starts_with("charging")
+            {}
+        };
+        tokio::time::timeout(PATIENCE, charging).await.unwrap();
         stream
     }
 
@@ -184,10 +200,9 @@ async fn on_sigterm_the_web_example_finishes_its_request_and_releases_its_locks(
 #[tokio::test]
 async fn a_payment_is_charged_once_if_it_is_retried_after_409_and_after_200() {
     let shop = Shop::open().await;
-    let (first, second) = (Service::start(&shop).await, Service::start(&shop).await);
-    let slow_provider = shop.block_writes("provider.db").await;
-    let payment = first.begin(PAY).await;
-    eventually(|| shop.order_is("unpaid")).await;
+    let (mut first, second) = (Service::start(&shop).await, Service::start(&shop).await);
+    let slow_provider = shop.stall_provider().await;
+    let payment = first.begin_payment().await;
     assert_eq!(second.send(PAY).await.0, 409);
     drop(slow_provider);
     assert_eq!(response(payment).await.0, 200);
@@ -200,10 +215,9 @@ async fn a_payment_is_charged_once_if_it_is_retried_after_409_and_after_200() {
 #[tokio::test]
 async fn a_payment_keeps_its_lock_and_finishes_if_its_client_leaves_even_during_a_shutdown() {
     let shop = Shop::open().await;
-    let (first, second) = (Service::start(&shop).await, Service::start(&shop).await);
-    let slow_provider = shop.block_writes("provider.db").await;
-    let payment = first.begin(PAY).await;
-    eventually(|| shop.order_is("unpaid")).await;
+    let (mut first, second) = (Service::start(&shop).await, Service::start(&shop).await);
+    let slow_provider = shop.stall_provider().await;
+    let payment = first.begin_payment().await;
     disconnect(payment).await;
     first.signal(Signal::TERM);
     // Gives a service that abandons the payment time to release its lock.
@@ -213,7 +227,7 @@ async fn a_payment_keeps_its_lock_and_finishes_if_its_client_leaves_even_during_
 
     drop(slow_provider);
     assert!(first.ended().await.status.success());
-    assert!(shop.order_is("paid").await);
+    assert_eq!(shop.order_state().await, "paid");
     second.until(PAY, 200).await;
     assert_eq!(shop.charges().await, [1]);
 }
@@ -221,14 +235,11 @@ async fn a_payment_keeps_its_lock_and_finishes_if_its_client_leaves_even_during_
 #[tokio::test]
 async fn a_payment_is_charged_once_if_its_holder_is_frozen_past_its_lease() {
     let shop = Shop::open().await;
-    let (first, second) = (Service::start(&shop).await, Service::start(&shop).await);
-    let slow_provider = shop.block_writes("provider.db").await;
-    let payment = first.begin(PAY).await;
-    eventually(|| shop.order_is("unpaid")).await;
-    // The holder must not freeze while it still has SQLite's write lock.
-    let no_writer = shop.block_writes("orders.db").await;
+    let (mut first, second) = (Service::start(&shop).await, Service::start(&shop).await);
+    let slow_provider = shop.stall_provider().await;
+    let payment = first.begin_payment().await;
     first.signal(Signal::STOP);
-    drop((no_writer, slow_provider));
+    drop(slow_provider);
 
     second.until(PAY, 200).await;
     first.signal(Signal::CONT);

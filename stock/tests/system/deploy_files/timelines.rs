@@ -130,6 +130,7 @@ fn the_sample_configuration_evaluates_the_alerts_as_often_as_it_scrapes() {
         configuration
             .lines()
             .find_map(|line| line.trim().strip_prefix(name))
+            .expect(name)
     };
     assert_eq!(value("evaluation_interval:"), value("scrape_interval:"));
 }

@@ -78,7 +78,7 @@ pub(super) fn shortage_warning(plan: &RowPlan, columns: &Columns) -> Option<RowP
         let cause = format!(
             "orders hold more of {} than this quantity, and keep their units. If an order expires \
              or is cancelled, its units go back on sale, so `unlock` or `release` the missing units in \
-             the same basket as a `reset` to this quantity",
+             the same basket as a fresh count (see \"A shortage\" in docs/recipes.md)",
             plan.row.name
         );
         let warning = plan

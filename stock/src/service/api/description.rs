@@ -12,7 +12,7 @@ use crate::service::problem::{Code, MEDIA_TYPE, Problem, ProblemBody};
 use crate::service::server::access::PROBE_PATHS;
 
 const API_INTRODUCTION: &str = "Tracks the stock of each item in each warehouse. A unit is either available, \
-    locked for an unpaid order, or reserved for a paid one.\n\nEvery change needs a `request_id`, \
+    locked for an unpaid order, or reserved for a paid one.\n\nEvery change to units needs a `request_id`, \
     in the body or as an `Idempotency-Key` header. Retrying is safe: a repeated request changes \
     nothing, and returns the original response. Errors are `application/problem+json` objects \
     with a stable `code`.\n\nThe examples build on each other. To try them, start with \

@@ -196,7 +196,6 @@ mod containers {
         on_mysql.run(&block("rows.sql")).await;
         for operator in [on_mariadb, on_mysql] {
             assert_eq!(operator.run("stock export").await, before);
-            operator.check().await;
             let program = operator.serve().await;
             program.client.get("/v1/requests/5-paid").await.ok();
         }

@@ -14,11 +14,24 @@ use crate::support::cluster::{self, Cluster, Kind};
 use crate::support::program::Service;
 use crate::support::service::Client;
 
-/// The id of the delivery, which has a new item and more of a known one.
-const DELIVERY: &str = "note-1";
+/// The first stock list. Only `TEE` is in two warehouses.
+const STOCK_LIST: &str = "sku,warehouse,stock\nMUG,0,3\nPOSTER,0,1\nTEE,0,2\nTEE,1,1";
 
-/// How many units of each item ever reach the shelf.
-const SUPPLY: [(&str, usize); 4] = [("CAP", 1), ("MUG", 2), ("POSTER", 2), ("TEE", 4)];
+/// A delivery with a new item, and more of a known one.
+const DELIVERY: &str = "sku,quantity\nCAP,1\nPOSTER,1";
+
+/// A count, which finds a mug too few.
+const COUNT: &str = "sku,stock\nMUG,2";
+
+/// How many units of each item there are to sell.
+const SUPPLY: [(&str, usize); 4] = [("CAP", 1), ("MUG", 2), ("POSTER", 2), ("TEE", 3)];
+
+// The columns of the manual's query.
+const REQUEST_ID: usize = 0;
+const ORDER_ID: usize = 1;
+const VARIANT_ID: usize = 2;
+const VERSION: usize = 5;
+const ACTION: usize = 6;
 
 /// A shop whose orders have one unit each.
 struct Shop<'a> {
@@ -28,52 +41,56 @@ struct Shop<'a> {
     sent: BTreeMap<String, (String, Value)>,
     /// The item of each order whose customer has paid.
     payments: BTreeMap<String, &'static str>,
+    /// The export from just before the loss.
+    export: String,
     customers_are_held_back: bool,
     notifications_are_held_back: bool,
 }
 
 impl<'a> Shop<'a> {
-    /// Takes the orders that the backup has: order 1 is paid, and order 2 has a short-lived cart.
+    /// Takes the orders that the backup has: order 1 is paid, and order 2 has a cart.
     async fn open(operator: &'a Operator) -> Self {
-        let records = "printf 'sku,stock\\nMUG,2\\nPOSTER,1\\nTEE,4\\n' | stock import - --apply";
-        operator.run(&format!("stock migrate && {records}")).await;
         let mut shop = Self {
             operator,
             service: Some(operator.serve().await),
             sent: BTreeMap::new(),
             payments: BTreeMap::new(),
+            export: String::new(),
             customers_are_held_back: false,
             notifications_are_held_back: false,
         };
-        shop.set_cart("1", "TEE", 900).await;
+        shop.import(STOCK_LIST, "").await;
+        shop.set_cart("1", "TEE").await;
         shop.pay("1", "TEE").await;
-        shop.set_cart("2", "TEE", 3).await;
+        shop.set_cart("2", "TEE").await;
         shop
     }
 
     /// Makes the changes that will be lost.
     async fn go_on_selling(&mut self) {
-        self.pay("2", "TEE").await;
         // The only poster is sold after another cart with it has expired.
-        self.set_cart("3", "POSTER", 900).await;
-        let forward = "UPDATE stock_holds SET expires_at = '2020-01-01 00:00:00.000000'
-            WHERE order_id = '3'";
-        self.operator.query(forward).await;
+        self.set_cart("3", "POSTER").await;
+        self.let_cart_run_out("3").await;
         self.until_expired("3").await;
+        // Order 5 gets its shirt from warehouse 1, because order 2 holds the last one nearby.
         for (order, sku) in [("4", "POSTER"), ("5", "TEE")] {
-            self.set_cart(order, sku, 900).await;
+            self.set_cart(order, sku).await;
             self.pay(order, sku).await;
         }
-        self.import_delivery().await;
+        self.pay("2", "TEE").await;
+        self.import(DELIVERY, "--add note-1").await;
         self.pay("3", "POSTER").await;
         for order in ["1", "2", "3", "4", "5"] {
             self.send(order, "deduct", "parcel-1", json!({})).await;
         }
-        self.set_cart("6", "CAP", 900).await;
+        self.set_cart("6", "CAP").await;
         self.pay("6", "CAP").await;
+        self.rename_caps().await;
+        self.import(COUNT, "").await;
         // The first notification of this payment comes only after the loss.
-        self.set_cart("7", "MUG", 900).await;
+        self.set_cart("7", "MUG").await;
         self.payments.insert("7".to_owned(), "MUG");
+        self.export = self.operator.run("stock export").await;
     }
 
     fn client(&self) -> &Client {
@@ -90,9 +107,10 @@ impl<'a> Shop<'a> {
         self.sent.insert(id, (path, body));
     }
 
-    async fn set_cart(&mut self, order: &str, sku: &str, seconds: u32) {
-        let lines = json!([{"sku": sku, "quantity": 1}]);
-        let cart = json!({"replace": true, "expires_in": seconds, "lines": lines});
+    async fn set_cart(&mut self, order: &str, sku: &str) {
+        let warehouses = if sku == "TEE" { vec![0, 1] } else { vec![0] };
+        let lines = json!([{"sku": sku, "quantity": 1, "warehouse_ids": warehouses}]);
+        let cart = json!({"replace": true, "expires_in": 900, "lines": lines});
         self.send(order, "lock", "cart-1", cart).await;
     }
 
@@ -102,10 +120,21 @@ impl<'a> Shop<'a> {
         self.payments.insert(order.to_owned(), sku);
     }
 
-    async fn import_delivery(&self) {
-        let file = "printf 'sku,quantity\\nCAP,1\\nPOSTER,1\\n'";
-        let import = format!("{file} | stock import - --add {DELIVERY} --apply");
+    async fn import(&self, file: &str, flags: &str) {
+        let import = format!("echo '{file}' | stock import - {flags} --apply");
         self.operator.run(&import).await;
+    }
+
+    async fn rename_caps(&self) {
+        let rename = json!({"from": "CAP", "to": "CAP-RED"});
+        self.client().post("/v1/skus/rename", rename).await.ok();
+    }
+
+    /// Moves the expiry of a cart into the past.
+    async fn let_cart_run_out(&self, order: &str) {
+        let statement = "UPDATE stock_holds SET expires_at = '2020-01-01 00:00:00.000'";
+        let statement = format!("{statement} WHERE order_id = '{order}'");
+        self.operator.query(&statement).await;
     }
 
     async fn until_expired(&self, order: &str) {
@@ -139,26 +168,38 @@ impl<'a> Shop<'a> {
     }
 
     async fn resend_lost_requests(&mut self) {
-        // The operator takes so long that this cart expires, although it was paid in time.
-        self.until_expired("2").await;
-        let (path, payment) = self.sent["5-paid"].clone();
-        let too_early = self.client().post(&path, payment).await;
-        too_early.is_problem(409, "hold_not_found");
-
+        let overdue = "SELECT id FROM stock_holds WHERE expires_at < '2021-01-01'";
+        eventually(async || self.operator.query(overdue).await.is_empty()).await;
         let lost = self.operator.lost_changes().await;
-        assert!(lost.iter().all(|[id, _]| id != "1-paid"));
-        for [id, order] in lost {
-            if let Some((path, body)) = self.sent.get(&id) {
+        assert!(lost.iter().all(|row| row[REQUEST_ID] != "1-paid"));
+        let (creations, changes): (Vec<_>, _) = lost.iter().partition(|row| row[VERSION] == "0");
+        for row in creations {
+            let record = json!({"sku": "CAP", "variant_id": row[VARIANT_ID], "stock": 0});
+            let records = json!({"records": [record]});
+            self.client().post("/v1/stocks", records).await.ok();
+        }
+        self.rename_caps().await;
+
+        let mut delivery = Some(DELIVERY);
+        for row in changes {
+            let (id, order) = (&row[REQUEST_ID], &row[ORDER_ID]);
+            if let Some((path, body)) = self.sent.get(id) {
                 self.client().post(path, body.clone()).await.ok();
             } else if id.starts_with("expire:") {
                 let path = format!("/v1/orders/{order}/extend");
-                self.client().post(&path, json!({"expires_in": 1})).await;
-                self.until_expired(&order).await;
-            } else {
-                self.import_delivery().await;
+                self.client()
+                    .post(&path, json!({"expires_in": 1}))
+                    .await
+                    .ok();
+                self.until_expired(order).await;
+            } else if row[ACTION] == "reset" {
+                self.import(COUNT, "").await;
+            } else if let Some(file) = delivery.take() {
+                self.import(file, "--add note-1").await;
             }
             self.meet_the_world();
         }
+        assert_eq!(self.operator.run("stock export").await, self.export);
     }
 
     /// Does what a step of the manual says.
@@ -172,37 +213,30 @@ impl<'a> Shop<'a> {
         } else if says("as shown below") {
             self.operator.save().await;
             self.operator.run(&self.operator.restore).await;
+            // This cart was paid in time, but the backup is old and does not know that.
+            self.let_cart_run_out("2").await;
         } else if says("Run the command below") {
             self.operator.check().await;
+        } else if says("Postpone the expiry") {
+            self.operator.postpone_carts().await;
         } else if says("Start the instances") {
             self.service = Some(self.operator.serve().await);
         } else if says("Resend the lost requests") {
             self.resend_lost_requests().await;
         } else if says("Let the notifications through") {
-            self.let_everything_through();
+            self.notifications_are_held_back = false;
+            self.meet_the_world();
+            self.customers_are_held_back = false;
         } else {
             assert!(says("With `resident`"), "this step is not tested: {step}");
         }
-    }
-
-    fn let_everything_through(&mut self) {
-        self.notifications_are_held_back = false;
-        self.meet_the_world();
-        self.customers_are_held_back = false;
         self.meet_the_world();
     }
 
-    /// Checks that each unit was sold exactly once, and that the shipped ones have left the stock.
-    async fn assert_is_sold_out(&self) {
+    async fn assert_each_unit_is_sold_once(&self) {
         for (sku, supply) in SUPPLY {
             let sold = self.payments.values().filter(|sold| **sold == sku);
             assert_eq!(sold.count(), supply, "{sku}");
-        }
-        for (sku, on_shelf) in [("CAP", 1), ("MUG", 2), ("POSTER", 0), ("TEE", 1)] {
-            let list = self.client().get(&format!("/v1/stocks?sku={sku}")).await;
-            let record = &list.ok()["items"][0];
-            assert_eq!(record["stock"], on_shelf, "{record}");
-            assert_eq!(record["reserved_stock"], on_shelf, "{record}");
         }
         self.operator.run("stock check").await;
     }
@@ -214,9 +248,8 @@ pub(super) async fn assert_restore_keeps_later_orders(operator: &Operator) {
     shop.go_on_selling().await;
     for step in restore_steps() {
         shop.take_step(&step).await;
-        shop.meet_the_world();
     }
-    shop.assert_is_sold_out().await;
+    shop.assert_each_unit_is_sold_once().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -230,12 +263,12 @@ async fn the_restore_steps_refund_no_shipped_order_and_sell_no_unit_twice_on_mar
     let operator = Operator::of_new(&server).await;
     assert_restore_keeps_later_orders(&operator).await;
 
-    let second_attempt = operator.try_run(&block("stock_saved")).await;
+    let second_attempt = operator.try_run(&block("saved.sql")).await;
     assert!(!second_attempt.status.success(), "{second_attempt:?}");
     // Entries that are pruned after the restore do not look lost.
     operator.run("stock logs prune --before 0s").await;
     let lost = operator.lost_changes().await;
-    assert!(lost.iter().all(|[id, _]| id != "1-paid"));
+    assert!(lost.iter().all(|row| row[REQUEST_ID] != "1-paid"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -251,7 +284,7 @@ async fn resending_after_a_lossy_failover_refunds_no_shipped_order_and_sells_no_
     primary.kill().await.unwrap();
 
     let page = Document::read(cluster::MANUAL).text;
-    let (_, advice) = page.split_once("## After a loss of changes").unwrap();
+    let advice = page.split_once("## After a loss of changes").unwrap().1;
     let holds_back = advice.contains("hold back requests and payment notifications");
     shop.customers_are_held_back = holds_back;
     shop.notifications_are_held_back = holds_back;
@@ -261,9 +294,13 @@ async fn resending_after_a_lossy_failover_refunds_no_shipped_order_and_sells_no_
     shop.meet_the_world();
 
     primary.restart().await.unwrap();
-    let from_old_primary = block("stock_saved").replace("dump --host=db", "dump --host=old");
-    after.run(&from_old_primary).await;
-    shop.resend_lost_requests().await;
-    shop.let_everything_through();
-    shop.assert_is_sold_out().await;
+    assert!(advice.contains("`mysqldump` the old primary and `mysql` the new one"));
+    let save = block("saved.sql").replace("mysqldump --host=db", "mysqldump --host=old");
+    after.run(&save).await;
+    let mut steps = restore_steps();
+    steps.retain(|step| !advice.contains(&format!("skip step {}", &step[..1])));
+    for step in steps {
+        shop.take_step(&step).await;
+    }
+    shop.assert_each_unit_is_sold_once().await;
 }

@@ -113,15 +113,21 @@ impl Operator {
     /// Saves the current database. With SQLite, the restore does that itself.
     pub(super) async fn save(&self) {
         if !self.is_sqlite() {
-            self.run(&block("stock_saved")).await;
+            self.run(&block("saved.sql")).await;
         }
     }
 
-    /// Runs the manual's query, and returns the request id and the order of each lost change.
-    pub(super) async fn lost_changes(&self) -> Vec<[String; 2]> {
-        let manual = Document::read(MANUAL);
-        let mut sql = manual.in_language("sql").next().unwrap().text.clone();
+    /// Runs the manual's statement that postpones the expiry of carts.
+    pub(super) async fn postpone_carts(&self) {
+        let statement = block("UPDATE stock_holds");
+        self.query(&statement.replace("'2027-", "'2127-")).await;
+    }
+
+    /// Runs the manual's query for lost changes.
+    pub(super) async fn lost_changes(&self) -> Vec<Vec<String>> {
+        let mut sql = block("FROM stock_saved.");
         if self.is_sqlite() {
+            let manual = Document::read(MANUAL);
             let attach = manual.commands_of("ATTACH").next().unwrap();
             let folder = format!("'{}/stock.db", self.folder.path().display());
             sql = format!("{}; {sql}", attach.replace("'stock.db", &folder));
@@ -129,18 +135,19 @@ impl Operator {
         self.query(&sql).await
     }
 
-    /// Runs statements as the administrator, and returns the first two cells of each row.
-    pub(super) async fn query(&self, sql: &str) -> Vec<[String; 2]> {
+    /// Runs statements as the administrator, and returns the cells of each row.
+    pub(super) async fn query(&self, sql: &str) -> Vec<Vec<String>> {
         if self.is_sqlite() {
             let options = SqliteConnectOptions::new().filename(self.folder.path().join("stock.db"));
             let mut connection = options.connect().await.unwrap();
             let rows = sqlx::raw_sql(AssertSqlSafe(sql)).fetch_all(&mut connection);
-            let cells = |row: SqliteRow| [0, 1].map(|cell| row.get_unchecked(cell));
+            let cells =
+                |row: SqliteRow| (0..row.len()).map(|cell| row.get_unchecked(cell)).collect();
             return rows.await.unwrap().into_iter().map(cells).collect();
         }
         let client = "mysql --host=db --user=root --skip-column-names stock";
         let rows = self.run(&format!("{client} <<'END'\n{sql}\nEND")).await;
-        let cells = |row: &str| [0, 1].map(|cell| row.split('\t').nth(cell).unwrap().to_owned());
+        let cells = |row: &str| row.split('\t').map(str::to_owned).collect();
         rows.lines().map(cells).collect()
     }
 
@@ -172,6 +179,6 @@ pub(super) fn restore_steps() -> Vec<String> {
 /// The first block with these words.
 pub(super) fn block(words: &str) -> String {
     let manual = Document::read(MANUAL);
-    let found = manual.in_language("sh").find(|it| it.text.contains(words));
+    let found = manual.blocks.iter().find(|it| it.text.contains(words));
     found.expect(words).text.clone()
 }

@@ -1,6 +1,6 @@
 # Alerts for Prometheus: name this file under `rule_files`, and the scrape job `stock`. docs/monitoring.md explains what to do.
-# Scrape at least once a minute, because a rate needs two samples. Keep a rate's window shorter than the alert's `for`, or
-# a brief problem starts the alert after it is over.
+# Scrape at least once a minute, because a rate needs two samples. Keep the window of each `rate` shorter than its alert's
+# `for`, or a brief problem starts the alert after it is over.
 groups:
   - name: stock
     rules:

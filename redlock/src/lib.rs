@@ -34,8 +34,9 @@
 //!
 //! Every lease comes with a *fencing token* ([`Lease::fence`]), which is larger than all earlier
 //! tokens for the resource. The token is your only protection against a holder that was paused for
-//! longer than its lease. Store it with your data *before* you read that data, and write only if it
-//! is still the stored token, as [the guide](guide#fencing) shows.
+//! longer than its lease. *Before* you read your data, store the token with it, unless a larger one
+//! is already there. Then write only if the stored token is still yours, as [the
+//! guide](guide#fencing) shows.
 //!
 //! A node that restarts may have forgotten a lease that is still valid, so it does not *vote*, or
 //! count towards a quorum, until the longest possible lease has expired. This is the *restart

@@ -20,7 +20,7 @@ const STOCK_LIST: &str = "sku,warehouse,stock\nMUG,0,3\nPOSTER,0,1\nTEE,0,2\nTEE
 /// A delivery with a new item, and more of a known one.
 const DELIVERY: &str = "sku,quantity\nCAP,1\nPOSTER,1";
 
-/// A count, which finds a mug too few.
+/// A count, which finds that a mug is missing.
 const COUNT: &str = "sku,stock\nMUG,2";
 
 /// How many units of each item there are to sell.
@@ -144,7 +144,7 @@ impl<'a> Shop<'a> {
 
     /// Lets the provider and the buyer send their requests, unless they are held back. The
     /// checkout remembers no payment, so it acts on every notification.
-    fn meet_the_world(&mut self) {
+    fn let_buyer_and_provider_act(&mut self) {
         let Some(service) = &self.service else { return };
         let agent = Checkout::config().proxy(None).build().into();
         let url = service.url().to_owned();
@@ -197,7 +197,7 @@ impl<'a> Shop<'a> {
             } else if let Some(file) = delivery.take() {
                 self.import(file, "--add note-1").await;
             }
-            self.meet_the_world();
+            self.let_buyer_and_provider_act();
         }
         assert_eq!(self.operator.run("stock export").await, self.export);
     }
@@ -225,12 +225,12 @@ impl<'a> Shop<'a> {
             self.resend_lost_requests().await;
         } else if says("Let the notifications through") {
             self.notifications_are_held_back = false;
-            self.meet_the_world();
+            self.let_buyer_and_provider_act();
             self.customers_are_held_back = false;
         } else {
             assert!(says("With `resident`"), "this step is not tested: {step}");
         }
-        self.meet_the_world();
+        self.let_buyer_and_provider_act();
     }
 
     async fn assert_each_unit_is_sold_once(&self) {
@@ -291,7 +291,7 @@ async fn resending_after_a_lossy_failover_refunds_no_shipped_order_and_sells_no_
     pair.fail_over(0).await;
     shop.operator = &after;
     shop.service = Some(after.serve().await);
-    shop.meet_the_world();
+    shop.let_buyer_and_provider_act();
 
     primary.restart().await.unwrap();
     assert!(advice.contains("`mysqldump` the old primary and `mysql` the new one"));

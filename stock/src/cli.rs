@@ -14,6 +14,7 @@ mod export;
 mod health;
 mod import;
 mod logging;
+mod logs;
 mod output;
 mod resident;
 mod serve;
@@ -107,7 +108,7 @@ enum Command {
     Locks(admin::Locks),
     /// Prunes the change log.
     #[command(subcommand)]
-    Logs(admin::Logs),
+    Logs(logs::Logs),
 }
 
 /// Shows each setting's value and source (flag, variable or default), with secrets masked.

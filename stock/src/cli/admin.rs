@@ -1,8 +1,7 @@
-//! Commands for the operator of the service: cache, lock nodes, logs, migrations, settings.
+//! Commands for the operator of the service: cache, lock nodes, migrations, settings.
 
 use std::env;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
 
 use anyhow::Context;
 use clap::{ArgMatches, Args, Subcommand};
@@ -18,8 +17,7 @@ use crate::instance::{check_node_urls, lock_nodes};
 use crate::redis_address::RedisAddress;
 use crate::repository::RowLock;
 use crate::settings::{Settings, SettingsError, Shown, WarmEntry, WarmList, accept_skus, shown};
-use crate::store::pruning::{MAX_CLOCK_DIFFERENCE, earlier_clock_time};
-use crate::store::{self, DatabaseUrl, Store, StoreError};
+use crate::store::{self, DatabaseUrl, Store};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
@@ -69,32 +67,6 @@ pub(crate) enum Locks {
     /// empty value.
     #[command(mut_args = show_only_settings(&["database-url", "database-password", "redlock"]))]
     Adopt(Settings),
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum Logs {
-    /// Deletes old log entries and closed holds.
-    ///
-    /// This also deletes their request ids, so retrying one of those requests applies it again.
-    #[command(mut_args = show_only_settings(&["database-url", "database-password"]))]
-    Prune(Prune),
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct Prune {
-    /// Delete anything older than this: 2026-01-31, 2026-01-31T12:00:00Z (UTC), or an age such as
-    /// 90d (m means minutes).
-    #[arg(long, value_parser = parse_cutoff)]
-    before: Cutoff,
-    #[command(flatten)]
-    settings: Settings,
-}
-
-/// The value of `--before`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Cutoff {
-    Time(SystemTime),
-    Age(Duration),
 }
 
 /// Creates or updates the database tables.
@@ -249,35 +221,6 @@ impl Locks {
     }
 }
 
-impl Logs {
-    pub(crate) fn settings(&self) -> &Settings {
-        let Self::Prune(prune) = self;
-        &prune.settings
-    }
-
-    pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
-        let Self::Prune(Prune { before, .. }) = self;
-        let (url, store) = open_existing_store(settings).await?;
-        let pruned = match *before {
-            Cutoff::Time(time) => {
-                let now = store
-                    .database_time()
-                    .await
-                    .with_context(|| url.to_string())?;
-                ensure_past(time, now)?;
-                prune_before(&store, time, earlier_clock_time(now)).await
-            }
-            Cutoff::Age(age) => store.prune_older_than(age).await,
-        };
-        let (removed, holds) = pruned.with_context(|| url.to_string())?;
-        store.close().await;
-        print_line(format_args!(
-            "{removed} log entries and {holds} closed holds removed from {url}"
-        ))?;
-        Ok(())
-    }
-}
-
 /// `stock migrate`: creates or updates the tables.
 pub(crate) async fn migrate(settings: &Settings) -> anyhow::Result<()> {
     let (url, store) = open_store(settings).await?;
@@ -322,7 +265,7 @@ fn describe_setting_source(shown: &Shown) -> String {
 }
 
 /// Opens the database, but does not create a missing SQLite file.
-async fn open_existing_store(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> {
+pub(super) async fn open_existing_store(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> {
     if let DatabaseUrl::Sqlite(file) = settings.database()?
         && matches!(file.path.try_exists(), Ok(false))
     {
@@ -340,68 +283,4 @@ async fn open_store(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Sto
         .await
         .with_context(|| format!("{url} cannot be opened"))?;
     Ok((url, store))
-}
-
-/// Parses a date, a time or an age.
-fn parse_cutoff(text: &str) -> Result<Cutoff, &'static str> {
-    let midnight = format!("{text}T00:00:00Z");
-    humantime::parse_rfc3339_weak(text)
-        .or_else(|_| humantime::parse_rfc3339_weak(&midnight))
-        .map(Cutoff::Time)
-        .or_else(|_| humantime::parse_duration(text).map(Cutoff::Age))
-        .map_err(|_| "expected 2026-01-31, 2026-01-31T12:00:00Z or an age like 90d")
-}
-
-/// Prunes up to `time`, or not at all if that is in the future. Pruning up to `now` instead would
-/// delete the whole log.
-async fn prune_before(
-    store: &Store,
-    time: SystemTime,
-    now: SystemTime,
-) -> Result<(u64, u64), StoreError> {
-    if time > now + MAX_CLOCK_DIFFERENCE {
-        tracing::warn!("--before is in the future by this machine's clock, so nothing is pruned");
-        return Ok((0, 0));
-    }
-    store.prune(time.min(now)).await
-}
-
-/// Rejects a time in the future, which would delete even the newest request ids. A small difference
-/// is allowed, so that a script can pass its own current time.
-fn ensure_past(time: SystemTime, now: SystemTime) -> Result<(), SettingsError> {
-    if time <= now + MAX_CLOCK_DIFFERENCE {
-        return Ok(());
-    }
-    let [time, now] = [time, now].map(humantime::format_rfc3339_seconds);
-    let reason = format!(
-        "the time is in the future, because the database's clock says {now}; expected a past date \
-         (UTC) or an age like 90d"
-    );
-    Err(SettingsError::new("--before", time, reason))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_prune_cutoff_is_parsed_from_a_date_a_timestamp_or_an_age() {
-        let time = |seconds| Cutoff::Time(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds));
-        assert_eq!(parse_cutoff("1970-01-02"), Ok(time(86_400)));
-        assert_eq!(parse_cutoff("1970-01-01T00:00:01Z"), Ok(time(1)));
-        assert_eq!(
-            parse_cutoff("1h"),
-            Ok(Cutoff::Age(Duration::from_secs(3_600)))
-        );
-        for nonsense in ["", "yesterday", "2026-13-01", "-1d"] {
-            assert!(parse_cutoff(nonsense).is_err(), "{nonsense}");
-        }
-    }
-
-    #[test]
-    fn the_prune_cutoff_may_be_a_minute_ahead_of_the_database() {
-        let now = SystemTime::UNIX_EPOCH;
-        assert!(ensure_past(now + Duration::from_secs(60), now).is_ok());
-        assert!(ensure_past(now + Duration::from_secs(61), now).is_err());
-    }
 }

@@ -8,6 +8,7 @@
 //! ```
 //!
 //! - `sender`: decides where a job runs. `busy` tracks busy records; `election` finds the writer
+//! - `distance`: makes a writer that is far from the database give way
 //! - `fence`: keeps an unresponsive writer from committing forwarded requests late
 //! - `peer`, `connection`: the messages to the writer
 //! - `receiver`: the writer's side
@@ -17,6 +18,7 @@
 pub(crate) mod advertise;
 mod busy;
 mod connection;
+mod distance;
 mod election;
 mod fence;
 mod identity;
@@ -69,6 +71,7 @@ impl Forwarding {
         let election = Arc::new(Election::new());
         let sender = Sender::new(
             router.local.clone(),
+            member.clone(),
             election.clone(),
             config.request_timeout,
         );

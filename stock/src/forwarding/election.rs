@@ -8,7 +8,8 @@
 //! a database cluster, and differs between shops that share lock nodes.
 //!
 //! The writer keeps its lease while it has work. It releases the lease when it is idle, at a
-//! shutdown, when it cannot commit, and when the shop number changes.
+//! shutdown, when it cannot commit, when it gives way to an instance that is much nearer to the
+//! database, and when the shop number changes.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -37,6 +38,9 @@ const WRITER_IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the shop number is cached. A database restore can change the number, and instances with
 /// different numbers would elect two writers.
 const SHOP_NUMBER_TTL: Duration = Duration::from_secs(2);
+
+/// How long an instance that has given way waits for a nearer one to take a free lease.
+const HEAD_START_OF_NEARER_INSTANCES: Duration = Duration::from_secs(10);
 
 /// The writer, as this instance knows it.
 #[derive(Debug, Clone)]
@@ -110,11 +114,13 @@ impl Election {
             redlock,
             shop: None,
             peer: None,
+            free_since: None,
         };
         loop {
             self.work.notified().await;
             while self.elect_then_wait_for_work(&mut candidate).await {}
             *self.writer.write() = Writer::None;
+            candidate.free_since = None;
         }
     }
 
@@ -143,6 +149,7 @@ impl Election {
     /// until the shop number changes.
     async fn act_as_writer(&self, lease: Guard, candidate: &mut Candidate) {
         let member = candidate.member.clone();
+        member.distance.lock().forget_nearer_instance();
         // NOTE: subscribe to resignations before checking for a shutdown. Otherwise a resignation
         // between the two is missed.
         let resignation = self.resignation.notified();
@@ -163,7 +170,8 @@ impl Election {
         *self.writer.write() = Writer::None;
         drop(writer_gauge);
         drop(lease);
-        if has_resigned {
+        // An instance that has given way needs no pause, and can forward to its successor at once.
+        if has_resigned && !member.distance.lock().has_given_way() {
             sleep(ELECTION_PAUSE_AFTER_FAILED_COMMIT).await;
         }
     }
@@ -178,8 +186,8 @@ impl Election {
 enum ElectionResult {
     Won(Guard),
     Lost(Peer),
-    /// The lock nodes have no quorum, the vote was split, or the holder is not registered in this
-    /// database.
+    /// The lock nodes have no quorum, the vote was split, the holder is not registered in this
+    /// database, or this instance leaves the lease to a nearer one.
     Undecided,
 }
 
@@ -192,15 +200,24 @@ struct Candidate {
     /// The most recent writer other than this instance, kept so that its connections can be
     /// reused.
     peer: Option<Peer>,
+    /// Since when this instance has had work, but has left the free lease to a nearer instance.
+    free_since: Option<Instant>,
 }
 
 impl Candidate {
     async fn find_or_become_writer(&mut self) -> Result<ElectionResult, StoreError> {
         let shop = self.shop_number().await?;
         let name = format!("lock:product_stock:writer:{shop}");
+        let free_since = self.free_since.take().unwrap_or_else(Instant::now);
+        let leaves_lease_to_others = self.member.distance.lock().has_given_way()
+            && free_since.elapsed() < HEAD_START_OF_NEARER_INSTANCES;
         // Read the lock's state with `watch`, because `inspect` would wait for a node that hangs.
         match self.redlock.watch(&*name).changed().await {
             LockState::Held { owner, .. } => self.look_up_holder(&owner, shop).await,
+            LockState::Free if leaves_lease_to_others => {
+                self.free_since = Some(free_since);
+                Ok(ElectionResult::Undecided)
+            }
             LockState::Free if !self.member.is_leaving() => {
                 let request = self.redlock.try_lock(name);
                 let lease = request.owner(&*self.member.identity.owner).await;
@@ -216,7 +233,8 @@ impl Candidate {
         {
             return Ok(number);
         }
-        let number = self.member.store.get_or_create_shop_number().await?;
+        let (number, round_trip) = self.member.store.get_or_create_shop_number().await?;
+        self.member.distance.lock().note_round_trip(round_trip);
         if self.cached_shop_number() != Some(number) {
             // The shop's number, a random id stored in the database, is new to this instance. The
             // database may have lost data, including the row with this instance's address. So write

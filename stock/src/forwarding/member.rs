@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, SetOnce};
 
 use super::advertise::ListenerInfo;
+use super::distance::Distance;
 use super::identity::Identity;
 use crate::instance::Config;
 use crate::store::Store;
@@ -26,6 +28,7 @@ pub(super) struct Member {
     /// Set once the database has this instance's row. Until then other instances neither reach
     /// this instance nor accept its requests.
     pub(super) registered: SetOnce<()>,
+    pub(super) distance: Mutex<Distance>,
     renewal: Notify,
     is_leaving: AtomicBool,
 }
@@ -39,6 +42,7 @@ impl Member {
             store,
             needs_tls: advertised.certificate.is_some(),
             registered: SetOnce::new(),
+            distance: Mutex::default(),
             renewal: Notify::new(),
             is_leaving: AtomicBool::new(false),
         })
@@ -51,6 +55,14 @@ impl Member {
 
     pub(super) fn is_leaving(&self) -> bool {
         self.is_leaving.load(Ordering::Relaxed)
+    }
+
+    /// The round trip to the database that goes with forwarded requests. An instance that is
+    /// shutting down names none, because it could not take over as the writer.
+    pub(super) fn round_trip_micros(&self) -> Option<u64> {
+        let round_trip = self.distance.lock().worst_round_trip();
+        let round_trip = round_trip.filter(|_| !self.is_leaving())?;
+        u64::try_from(round_trip.as_micros()).ok()
     }
 
     /// Wakes the registration task, so that it renews this instance's row immediately.

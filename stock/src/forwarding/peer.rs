@@ -140,7 +140,7 @@ async fn send_queued_jobs(link: Arc<WriterLink>, mut arrivals: mpsc::UnboundedRe
                             address = link.endpoint.address,
                             "skipping the writer, so this instance will commit its own requests: \
                              {error:#}. The writer may have stopped or restarted; if not, check \
-                             its STOCK_ADVERTISE"
+                             its link to the database and its STOCK_ADVERTISE"
                         );
                     }
                 }

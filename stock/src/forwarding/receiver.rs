@@ -91,11 +91,29 @@ impl Receiver {
         self.received.increment(jobs.len() as u64);
         let replies = if self.election.is_writer() {
             self.election.note_busy_record_request();
+            if let Some(micros) = jobs.last().and_then(|job| job.round_trip_micros) {
+                self.resign_if_further_than(Duration::from_micros(micros));
+            }
             join_all(jobs.into_iter().map(|job| self.run_job_for_reply(job))).await
         } else {
             jobs.iter().map(|_| Reply::Returned).collect()
         };
         serde_json::to_vec(&replies)
+    }
+
+    /// Gives up the lease if a sender with this round trip is much nearer to the database.
+    fn resign_if_further_than(&self, sender: Duration) {
+        let mut distance = self.member.distance.lock();
+        if let Some(own) = distance.give_way_if_further_than(sender) {
+            tracing::warn!(
+                "handing over the writer's role, because a round trip to the database takes \
+                 {own:.1?} from this instance but {sender:.1?} from another. Unless this instance \
+                 is meant to be that far away, check its network"
+            );
+        }
+        if distance.has_given_way() {
+            self.election.resign();
+        }
     }
 
     async fn run_job_for_reply(&self, job: WireJob) -> Reply {

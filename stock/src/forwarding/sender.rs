@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use super::busy::BusyRecords;
 use super::election::{Election, Writer};
 use super::fence::Fence;
+use super::member::Member;
 use super::peer::{Peer, SendOutcome};
 use super::wire::{Reply, WireJob, WireRequest};
 use crate::domain::operation::StockKey;
@@ -23,6 +24,7 @@ use crate::timing::FORWARDED_QUEUE_TIMEOUT;
 #[derive(Debug)]
 pub(super) struct Sender {
     local: Arc<dyn StockRepository>,
+    member: Arc<Member>,
     election: Arc<Election>,
     request_timeout: Duration,
     busy: Mutex<BusyRecords>,
@@ -32,11 +34,13 @@ pub(super) struct Sender {
 impl Sender {
     pub(super) fn new(
         local: Arc<dyn StockRepository>,
+        member: Arc<Member>,
         election: Arc<Election>,
         request_timeout: Duration,
     ) -> Self {
         Self {
             local,
+            member,
             election,
             request_timeout,
             busy: Mutex::new(BusyRecords::new(Instant::now())),
@@ -82,6 +86,7 @@ impl Sender {
             fence,
             millis: u64::try_from(wait.as_millis()).unwrap_or_default(),
             request: WireRequest::of(&job.request),
+            round_trip_micros: self.member.round_trip_micros(),
         };
         job.waits.begin(Wait::Writer);
         let result = match writer.send(forwarded, job.estimated_changes()).await {

@@ -1,7 +1,7 @@
 //! The messages between instances, as JSON: a list of jobs, and a list with a reply to each.
 //!
 //! NOTE: different versions exchange these messages during an upgrade, so any change to these types
-//! needs a new version in the paths.
+//! needs a new version in the paths, except for an optional field that a writer may ignore.
 
 mod request;
 #[cfg(test)]
@@ -45,6 +45,9 @@ pub(super) struct WireJob {
     /// the job.
     pub(super) millis: u64,
     pub(super) request: WireRequest,
+    /// The sender's round trip to the database.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) round_trip_micros: Option<u64>,
 }
 
 /// The writer's result for one job. Every reply except `Unknown` is final: the writer will not

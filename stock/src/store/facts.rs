@@ -10,7 +10,7 @@
 //! lock on the fence. Only a failed check keeps the row locked, until the writer closes the
 //! connection or the server ends its session.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
@@ -84,14 +84,16 @@ impl Store {
     }
 
     /// Returns a random number that distinguishes this database from those of other shops. The
-    /// first call generates it.
-    pub(crate) async fn get_or_create_shop_number(&self) -> Result<u64, StoreError> {
-        if let Some(number) = self
-            .query_rows(select_fact(SHOP_NUMBER_FACT), parse_number)
-            .await?
-            .pop()
-        {
-            return Ok(number);
+    /// first call generates it. Also returns the round trip of the read, without the wait for a
+    /// connection.
+    pub(crate) async fn get_or_create_shop_number(&self) -> Result<(u64, Duration), StoreError> {
+        let mut session = self.reads.acquire_session().await?;
+        let sent = Instant::now();
+        let found = session.fetch_all(select_fact(SHOP_NUMBER_FACT)).await?;
+        let round_trip = sent.elapsed();
+        session.return_to_pool();
+        if let Some(row) = found.first() {
+            return Ok((parse_number(row)?, round_trip));
         }
         let drawn = rand::random_range(1..=MAX_INTEGER);
         self.execute_in_transaction(Statement::new(
@@ -103,7 +105,7 @@ impl Store {
             .query_rows(select_fact(SHOP_NUMBER_FACT), parse_number)
             .await?
             .pop();
-        Ok(stored.unwrap_or(drawn))
+        Ok((stored.unwrap_or(drawn), round_trip))
     }
 
     /// Deletes the number of the shop, unless another instance has replaced it already.

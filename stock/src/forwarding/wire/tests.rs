@@ -29,6 +29,7 @@ fn forwarded_requests_round_trip_in_the_pinned_wire_format() {
             fence: 7,
             millis: 900,
             request: WireRequest::of(&request),
+            round_trip_micros: None,
         };
         let text = serde_json::to_string(&job).unwrap();
         let received: WireJob = serde_json::from_str(&text).unwrap();

@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use ::stock::request::RequestId;
 use futures_util::future::try_join_all;
 use releases::programs;
 use releases::script::{change, create, get, order, post, with};
@@ -13,6 +14,7 @@ use testkit::{RedisServer, eventually};
 
 use super::orders::{line, units, unknown};
 use super::stock;
+use crate::support::shop::RECEIVED;
 
 /// An instance of the release, which makes the tables, and one of the present version.
 async fn both(site: &Site) -> anyhow::Result<[Instance; 2]> {
@@ -79,6 +81,54 @@ async fn old_and_new_versions_together_sell_each_unit_and_apply_each_request_onc
             record["available_stock"] == 0 && record["locked_stock"] == UNITS
         })
         .await;
+    }
+    Ok(())
+}
+
+/// Earlier releases than these send other messages, or none.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn old_and_new_versions_forward_to_each_others_writer() -> anyhow::Result<()> {
+    if !(is_release("9bff7ae")? || is_release("24c7cae")?) {
+        return Ok(());
+    }
+    for is_release_the_writer in [true, false] {
+        let site = Site::start(Servers::MariaDb).await?;
+        let mut instances = both(&site).await?;
+        instances.rotate_left(usize::from(!is_release_the_writer));
+        let [writer, sender] = &instances;
+        writer.expect(&create("1/0", 1, 1_000_000)).await?;
+        let metrics = async |instance: &Instance| {
+            let page = instance.expect(&get("/metrics")).await?;
+            anyhow::Ok(page.as_str().unwrap().to_owned())
+        };
+        let buy = async |instance: &Instance| {
+            let id = RequestId::make().to_string();
+            instance.expect(&change(&id, "1/0/lock", 1)).await
+        };
+        eventually(async || {
+            buy(writer).await.unwrap();
+            metrics(writer)
+                .await
+                .unwrap()
+                .contains("\nstock_is_writer 1")
+        })
+        .await;
+        // Sell for long enough that a sender of this version adds its round trip to its messages.
+        for _ in 0..200 {
+            tokio::try_join!(buy(writer), buy(sender))?;
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        let forwarded = async || {
+            let page = metrics(writer).await.unwrap();
+            let count = page.lines().find_map(|line| line.strip_prefix(RECEIVED));
+            count.map_or(0, |count| count.trim().parse::<u64>().unwrap())
+        };
+        let before = forwarded().await;
+        for _ in 0..10 {
+            buy(sender).await?;
+        }
+        assert_eq!(forwarded().await, before + 10);
     }
     Ok(())
 }

@@ -1,0 +1,115 @@
+//! The writer's role follows the distance to the database.
+
+use std::time::Duration;
+
+use rustix::process::Signal;
+use testkit::{Mode, PATIENCE, Proxy, eventually};
+
+use crate::support::buyers::{Buyer, Buyers, Wish};
+use crate::support::shop::{Instance, RECEIVED, SENT, Shop, figure};
+
+const HANDING_OVER: &str = "handing over the writer's role";
+
+const IS_WRITER: &str = "stock_is_writer";
+
+/// A round trip of 200 ms, which is still far on a busy machine.
+const FAR: Mode = Mode::Delay(Duration::from_millis(100));
+
+/// An instance, and its link to the database.
+struct Linked {
+    instance: Instance,
+    link: Proxy,
+}
+
+impl Linked {
+    async fn start(shop: &Shop) -> Self {
+        let link = Proxy::start(shop.database.server().addr()).await;
+        let database = shop.database.url_through(&link);
+        let instance = shop.instance(&[("DATABASE_URL", &database)]).await;
+        Self { instance, link }
+    }
+
+    /// Keeps variant 1 busy at this instance.
+    fn sell_to(&self, buyers: &mut Buyers) {
+        buyers.add(Buyer::Steady, &self.instance.client, |_| Wish::Single(1));
+    }
+
+    async fn figure(&self, name: &str) -> f64 {
+        figure(&self.instance.client, name).await
+    }
+
+    async fn is_writer(&self) -> bool {
+        self.figure(IS_WRITER).await > 0.0
+    }
+
+    fn hand_overs(&self) -> usize {
+        self.instance.service.log().matches(HANDING_OVER).count()
+    }
+}
+
+/// Starts a sale at two instances. The first is the writer.
+async fn sale(shop: &Shop) -> ([Linked; 2], Buyers) {
+    let (writer, sender) = (Linked::start(shop).await, Linked::start(shop).await);
+    writer.instance.client.make(1, 1_000_000).await;
+    let mut buyers = Buyers::default();
+    writer.sell_to(&mut buyers);
+    eventually(async || writer.is_writer().await).await;
+    sender.sell_to(&mut buyers);
+    eventually(async || writer.figure(RECEIVED).await > 0.0).await;
+    ([writer, sender], buyers)
+}
+
+/// Ends a sale in which no request may have failed. Returns the units sold.
+async fn sold(buyers: Buyers) -> u64 {
+    let tally = buyers.end().await;
+    assert!(tally.failures.is_empty(), "{:?}", tally.failures);
+    tally.successes.len() as u64
+}
+
+/// Waits for as many requests as one steady buyer sends in this time.
+async fn sell_for(buyers: &Buyers, seconds: usize) {
+    buyers.until_served(50 * seconds, PATIENCE).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_writer_far_from_the_database_hands_over_once_and_returns_only_if_no_other_is_busy() {
+    let shop = Shop::open().await;
+    let ([far, near], buyers) = sale(&shop).await;
+    far.link.set(FAR);
+    eventually(async || near.is_writer().await && far.figure(SENT).await > 0.0).await;
+    let mut units = sold(buyers).await;
+
+    // After an idle spell, the first buyers come to the far instance.
+    eventually(async || shop.writer().await.is_none()).await;
+    let mut buyers = Buyers::default();
+    far.sell_to(&mut buyers);
+    sell_for(&buyers, 2).await;
+    assert!(!far.is_writer().await);
+    let mut later_buyers = Buyers::default();
+    near.sell_to(&mut later_buyers);
+    eventually(async || near.is_writer().await).await;
+    units += sold(later_buyers).await;
+
+    near.instance.service.signal(Signal::INT);
+    eventually(async || far.is_writer().await).await;
+    sell_for(&buyers, 3).await;
+    assert!(far.is_writer().await);
+    assert_eq!(far.hand_overs(), 1);
+    units += sold(buyers).await;
+    let locked = shop.number("SELECT locked_stock FROM product_stocks").await;
+    assert_eq!(locked, Some(units));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_writer_stays_while_the_database_becomes_slow_for_all_instances() {
+    let shop = Shop::open().await;
+    let (instances, buyers) = sale(&shop).await;
+    for instance in &instances {
+        instance.link.set(FAR);
+    }
+    // Two buyers, for longer than a hand-over takes.
+    sell_for(&buyers, 2 * 13).await;
+    assert!(instances[0].is_writer().await);
+    assert_eq!(instances.each_ref().map(Linked::hand_overs), [0, 0]);
+    sold(buyers).await;
+}

@@ -1,7 +1,8 @@
-//! The scenario that measures throughput.
+//! The scenarios that measure throughput or round trips.
 
 use crate::support::scenarios::scenarios;
 
 scenarios! {
     load: "load",
+    stock_slow_writer: "stock-slow-writer",
 }

@@ -397,6 +397,22 @@ pub(super) fn all() -> Vec<Scenario> {
                 },
             )
         },
+        Scenario {
+            holds: WHOLE,
+            ..scenario(
+                "stock-slow-writer",
+                "three `stock serve` forward to a writer that is suddenly 100 ms from the database, and must hand over",
+                10,
+                StockStage {
+                    nodes: 3,
+                    instances: &[Instance::Linked; 3],
+                    records: crate::scenario::stock::sale::RECORDS,
+                    opening: 200,
+                    work: Work::Sale,
+                    ..services(writer::slow_link)
+                },
+            )
+        },
         scenario(
             "stock-paused",
             "instances stop at the worst moments for longer than a lease, and die",

@@ -23,6 +23,9 @@ const ELECTION: Duration = Duration::from_secs(30);
 /// ends.
 const MOMENT: Duration = Duration::from_millis(700);
 
+/// How long a writer that is far from the database may keep its role.
+const HAND_OVER: Duration = Duration::from_secs(15);
+
 /// The units of a delivery. They sell out before the next fault.
 const DELIVERY: u64 = 20;
 
@@ -73,6 +76,8 @@ pub(crate) enum How {
     ShutDown,
     CutOffFromInstances,
     CutOffFromDatabase,
+    /// The writer must hand over. The fault's planned time begins after that.
+    FarFromDatabase,
 }
 
 /// When units arrive at another instance.
@@ -155,19 +160,45 @@ impl WriterFault {
             let member = self.members[writer].clone();
             Box::new(MemberFault { member, how })
         };
-        let of_link = |link: &Arc<Link>| {
-            Box::new(LinkFault {
-                links: vec![link.clone()],
-                trouble: Trouble::BlackHole,
-            })
+        let of_link = |link: &Arc<Link>, trouble| {
+            let links = vec![link.clone()];
+            Box::new(LinkFault { links, trouble })
         };
+        let Linked {
+            from_instances,
+            to_database,
+            ..
+        } = &*self.linked[writer];
         match self.how {
             How::Killed => of_member(MemberHow::Kill),
             How::Frozen => of_member(MemberHow::Pause),
             How::ShutDown => of_member(MemberHow::Restart),
-            How::CutOffFromInstances => of_link(&self.linked[writer].from_instances),
-            How::CutOffFromDatabase => of_link(&self.linked[writer].to_database),
+            How::CutOffFromInstances => of_link(from_instances, Trouble::BlackHole),
+            How::CutOffFromDatabase => of_link(to_database, Trouble::BlackHole),
+            How::FarFromDatabase => of_link(to_database, Trouble::Slow(Duration::from_millis(50))),
         }
+    }
+
+    async fn expect_hand_over(&self, writer: usize) -> anyhow::Result<()> {
+        let began = Instant::now();
+        while self
+            .find_writer()
+            .await?
+            .is_none_or(|found| found == writer)
+        {
+            if began.elapsed() > HAND_OVER {
+                self.record.broke(format!(
+                    "the slow writer has not handed over within {HAND_OVER:?}"
+                ));
+                return Ok(());
+            }
+            sleep(Duration::from_millis(100)).await;
+        }
+        self.record.note(format!(
+            "the slow writer handed over after {:.1?}",
+            began.elapsed()
+        ));
+        Ok(())
     }
 
     fn delivery(&self, beside: usize) -> impl Future<Output = ()> + use<> {
@@ -197,7 +228,11 @@ impl Fault for WriterFault {
             if self.restock == Restock::Before {
                 self.delivery(writer).await;
             }
-            self.fault_of(writer).inject().await
+            self.fault_of(writer).inject().await?;
+            if matches!(self.how, How::FarFromDatabase) {
+                self.expect_hand_over(writer).await?;
+            }
+            Ok(())
         })
     }
 

@@ -1,4 +1,4 @@
-//! The plan for the faults of the writer.
+//! The plans for the faults of the writer.
 
 use std::time::Duration;
 
@@ -51,6 +51,12 @@ pub(super) fn plan(world: &StockWorld, _seed: u64, _length: Duration) -> Vec<Ste
         }
     }
     steps
+}
+
+/// The writer's link to the database becomes slow, and stays so for a while after the hand-over.
+pub(super) fn slow_link(world: &StockWorld, _seed: u64, _length: Duration) -> Vec<Step> {
+    let fault = WriterFault::new(world, How::FarFromDatabase, Restock::Before);
+    vec![step(0, 1, 1_500, fault)]
 }
 
 fn step(lane: usize, second: u32, millis: u64, fault: impl Fault + 'static) -> Step {

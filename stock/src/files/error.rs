@@ -57,6 +57,7 @@ pub(crate) struct RowProblem {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum WarningTopic {
     SimilarRow,
+    ContinuedGroup,
     SecondProduct,
     Shortage,
     Lookalike,

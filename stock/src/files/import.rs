@@ -2,19 +2,23 @@
 //!
 //! An import makes two passes over the file, and in both, `batches` looks up the rows in the
 //! inventory. The first pass, `survey`, finds what no single row can show: invalid rows further
-//! down, repeated rows (`repeats`), `incomplete` records, similar SKUs (`lookalikes`) and records
-//! that are absent from the file. The second pass, [`Import`], builds a `plan` for each row and
-//! adds `warnings`, and then `writer` applies the plans. Absent records are handled last. In a
-//! `delivery`, each plan adds its units.
+//! down, repeated rows (`repeats`, `subtotals`), `incomplete` records, similar SKUs (`lookalikes`)
+//! and records that are absent from the file. The second pass, [`Import`], builds a `plan` for each
+//! row and adds `warnings`, and then `writer` applies the plans. Absent records are handled last.
+//! In a `delivery`, each plan adds its units.
 
 mod batches;
+mod claims;
 mod damaged_skus;
 mod delivery;
 mod incomplete;
 mod lookalikes;
 mod plan;
 mod repeats;
+mod subtotals;
 mod survey;
+#[cfg(test)]
+mod tests;
 mod warnings;
 mod writer;
 
@@ -32,6 +36,7 @@ use super::read::columns::ColumnRole;
 use super::read::file::StockFile;
 use super::read::options::Absent;
 use super::read::rows::RowEntry;
+use super::read::sums::{TOTALS_ROW_ERROR, TOTALS_ROW_WARNING};
 use crate::domain::operation::StockKey;
 use crate::domain::request::MAX_CHANGES;
 use crate::inventory::{Error, Inventory};
@@ -114,6 +119,7 @@ impl<'a> Import<'a> {
         for entry in &mut entries {
             warnings.append(&mut entry.warnings);
             warnings.extend(self.similar_row_warning(entry));
+            warnings.extend(self.doubtful_row_warning(entry));
             warnings.extend(warnings::second_product_warning(entry, self.file));
         }
         let booked = self.read_already_booked_units(&entries).await?;
@@ -159,7 +165,7 @@ impl<'a> Import<'a> {
         if let Err(problem) = self.survey.incomplete.check(&resolved, self.file) {
             return Ok(RowOutcome::Invalid(problem));
         }
-        let checked = match self.survey.relations.get(&entry.line) {
+        let checked = match self.survey.repeats.relations.get(&entry.line) {
             Some(RowRelation::Repeat | RowRelation::Similar { .. }) => {
                 return Ok(RowOutcome::Repeated);
             }
@@ -169,11 +175,19 @@ impl<'a> Import<'a> {
             Some(&RowRelation::Unsummable { line }) => {
                 Err(unsummable_problem(&resolved.row, line, columns))
             }
+            Some(RowRelation::Subtotal) => {
+                Err(resolved
+                    .row
+                    .problem_in_column(columns, ColumnRole::Quantity, TOTALS_ROW_ERROR))
+            }
             Some(RowRelation::Total(units)) => units.overwrite_units_of(&mut resolved.row, columns),
             None => Ok(()),
         };
         if let Err(problem) = checked {
             return Ok(RowOutcome::Invalid(problem));
+        }
+        if let Some(units) = self.survey.repeats.held_back.get(&entry.line) {
+            resolved.row.held_back = *units;
         }
         if let Some(delivery) = &self.file.options.add {
             return Ok(booked.decide(resolved, delivery, columns));
@@ -190,10 +204,18 @@ impl<'a> Import<'a> {
         plan::decide_row_outcome(self.inventory, self.file, resolved).await
     }
 
+    /// Warns about a row that is counted although it may be a subtotal.
+    fn doubtful_row_warning(&self, entry: &RowEntry<ResolvedRow>) -> Option<RowProblem> {
+        let (row, columns) = (&entry.valid_row()?.row, self.file.columns());
+        let is_doubtful = self.survey.repeats.doubtful.contains(&entry.line);
+        is_doubtful
+            .then(|| row.problem_in_column(columns, ColumnRole::Quantity, TOTALS_ROW_WARNING))
+    }
+
     /// Warns about a row that is treated as a duplicate but may list additional units, for example
     /// from another shelf.
     fn similar_row_warning(&self, entry: &RowEntry<ResolvedRow>) -> Option<RowProblem> {
-        let RowRelation::Similar { first } = self.survey.relations.get(&entry.line)? else {
+        let RowRelation::Similar { first } = self.survey.repeats.relations.get(&entry.line)? else {
             return None;
         };
         let row = &entry.valid_row()?.row;

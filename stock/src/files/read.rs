@@ -17,7 +17,7 @@ mod searches;
 pub(super) mod sku_cell;
 pub(super) mod source;
 mod split;
-mod sums;
+pub(super) mod sums;
 mod table;
 #[cfg(test)]
 mod tests;

@@ -173,6 +173,23 @@ impl<'a> Screen<'a> {
             );
         }
         self.report_absent_records(survey);
+        if self.absent == Absent::Zero {
+            self.warn_of_warehouses_without_rows(survey);
+        }
+    }
+
+    fn warn_of_warehouses_without_rows(&self, survey: &FirstPassFindings) {
+        let expected = self.file.expected_warehouses();
+        let may_be_about_any = expected.is_empty() && self.file.rows == 0;
+        for warehouse in &survey.stock.unlisted_warehouses {
+            if may_be_about_any || expected.contains(warehouse) {
+                self.warn(format_args!(
+                    "the file has no row for warehouse {warehouse} and may be cut off, so --absent \
+                     zero leaves that warehouse's units on sale. If it is empty, list one of its \
+                     items with 0"
+                ));
+            }
+        }
     }
 
     fn report_absent_records(&self, survey: &FirstPassFindings) {

@@ -283,7 +283,7 @@ fn check_product_and_open_orders(
 ) -> Result<(), RowProblem> {
     let columns = file.columns();
     let regroups = file.options.regroup;
-    match (record, row.product_id, row.committed) {
+    match (record, row.product_id, row.held_back.committed) {
         (Some(record), Some(product_id), _) if product_id != record.product_id && !regroups => {
             let cause = format!("the record belongs to product {}", record.product_id);
             let cause = match file.options.add {

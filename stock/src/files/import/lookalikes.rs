@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
+use super::claims::LineClaims;
 use super::damaged_skus::{SkuComparisonKey, damaged_forms, normalized, parse_date_key};
-use super::repeats::LineClaims;
 use crate::domain::sku::Sku;
 use crate::files::quoting::quoted;
 

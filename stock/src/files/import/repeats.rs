@@ -2,73 +2,18 @@
 //! dozen bytes.
 
 use std::collections::{HashMap, HashSet};
-use std::hash::{BuildHasher as _, Hash, RandomState};
+use std::hash::BuildHasher as _;
 use std::ops::Add;
 
 use super::batches::ResolvedRow;
+use super::claims::{LineClaim, LineClaims};
+use super::subtotals::{self, Part, PartKind};
 use crate::domain::operation::Quantity;
 use crate::domain::sku::Sku;
 use crate::files::error::RowProblem;
 use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
-use crate::files::read::rows::{Row, SignedUnits};
-
-/// Records that a line gives some subject a value, for example a record its quantity. The subject
-/// and the value are stored as hashes.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct LineClaim<T> {
-    subject: u64,
-    pub(super) line: u64,
-    pub(super) value: u64,
-    detail: T,
-}
-
-/// Claims about one kind of subject.
-#[derive(Debug, Default)]
-pub(super) struct LineClaims<T = ()> {
-    hasher: RandomState,
-    claims: Vec<LineClaim<T>>,
-}
-
-impl<T> LineClaims<T> {
-    pub(super) fn add(&mut self, line: u64, subject: impl Hash, value: impl Hash, detail: T) {
-        self.claims.push(LineClaim {
-            subject: self.hasher.hash_one(&subject),
-            line,
-            // Hash the subject together with the value. Then two subjects whose hashes collide
-            // never seem to have the same value.
-            value: self.hasher.hash_one((value, &subject)),
-            detail,
-        });
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.claims.is_empty()
-    }
-
-    pub(super) fn sort(&mut self) {
-        self.claims
-            .sort_unstable_by_key(|claim| (claim.subject, claim.line));
-    }
-
-    /// Sorts the claims, and returns those of each subject in the order of their lines.
-    pub(super) fn by_subject(&mut self) -> impl Iterator<Item = &[LineClaim<T>]> {
-        self.sort();
-        self.claims.chunk_by(|a, b| a.subject == b.subject)
-    }
-
-    /// Returns the lines that give this subject a different value. The claims must already be
-    /// sorted.
-    pub(super) fn conflicting_lines(&self, subject: impl Hash, value: impl Hash) -> Vec<u64> {
-        let value = self.hasher.hash_one((value, &subject));
-        let subject = self.hasher.hash_one(&subject);
-        let first = self.claims.partition_point(|claim| claim.subject < subject);
-        let rest = self.claims[first..].iter();
-        let claims = rest.take_while(|claim| claim.subject == subject);
-        let others = claims.filter(|claim| claim.value != value);
-        others.map(|claim| claim.line).collect()
-    }
-}
+use crate::files::read::rows::{HeldBackUnits, Row};
 
 /// How a row relates to other rows about the same record, variant or SKU.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,10 +24,71 @@ pub(super) enum RowRelation {
     Similar { first: u64 },
     /// The row represents all rows for its record, and these are their summed units.
     Total(RowUnits),
+    /// The row is the sum of other rows for its record.
+    Subtotal,
     /// The row in this `line` has a negative number whose size is unknown.
     Unsummable { line: u64 },
     /// The row in the `other` line has another value in the column with this role.
     Contradiction { other: u64, role: ColumnRole },
+}
+
+/// What a comparison of the rows has found, by line number.
+#[derive(Debug, Default)]
+pub(super) struct Repeats {
+    pub(super) relations: HashMap<u64, RowRelation>,
+    /// The rows that are counted although they may be subtotals.
+    pub(super) doubtful: HashSet<u64>,
+    /// The units that a row holds back, together with those of the rows that it represents.
+    pub(super) held_back: HashMap<u64, HeldBackUnits>,
+}
+
+impl Repeats {
+    /// Removes a record's subtotals from its rows, and returns the rest.
+    fn set_subtotals_aside(&mut self, parts: &[LineClaim<Part>]) -> Vec<LineClaim<Part>> {
+        let kinds = subtotals::classify(&Vec::from_iter(parts.iter().map(|part| part.detail)));
+        let mut counted = Vec::new();
+        for (part, kind) in parts.iter().zip(kinds) {
+            if kind == PartKind::Subtotal {
+                self.relations.insert(part.line, RowRelation::Subtotal);
+            } else {
+                counted.push(*part);
+            }
+            if kind == PartKind::Doubtful {
+                self.doubtful.insert(part.line);
+            }
+        }
+        counted
+    }
+
+    /// Lets the first of a record's rows represent the sum of all.
+    fn add_up(&mut self, parts: &[LineClaim<Part>], columns: &Columns) {
+        let relations = &mut self.relations;
+        relations.extend(parts.iter().map(|part| (part.line, RowRelation::Repeat)));
+        relations.insert(
+            parts[0].line,
+            RowRelation::Total(RowUnits::total(parts, columns)),
+        );
+        if let Some(&LineClaim { line, .. }) = parts.iter().find(|part| part.detail.units.is_none())
+        {
+            let relation = RowRelation::Unsummable { line };
+            relations.extend(parts.iter().map(|part| (part.line, relation)));
+        }
+        relations.extend(find_contradictions(parts, ColumnRole::ProductId));
+        self.move_held_back_units_to_first_row(parts, u64::saturating_add);
+    }
+
+    fn move_held_back_units_to_first_row<T>(
+        &mut self,
+        rows: &[LineClaim<T>],
+        combine: fn(u64, u64) -> u64,
+    ) {
+        let units = rows
+            .iter()
+            .filter_map(|row| self.held_back.remove(&row.line));
+        let combined = units.reduce(|first, second| first.combine(second, combine));
+        self.held_back
+            .extend(combined.map(|units| (rows[0].line, units)));
+    }
 }
 
 /// The summed units of a record's rows.
@@ -96,8 +102,8 @@ impl RowUnits {
     /// Sums the rows of one record, and raises a negative sum to zero. In an export, every row
     /// repeats the stock of the whole record, so `expected` is not summed. In other files, a row
     /// without a count contributes its expected units instead.
-    fn total(parts: &[LineClaim<Option<SignedUnits>>], columns: &Columns) -> Self {
-        let parts = || parts.iter().filter_map(|claim| claim.detail);
+    fn total(parts: &[LineClaim<Part>], columns: &Columns) -> Self {
+        let parts = || parts.iter().filter_map(|claim| claim.detail.units);
         let counted = sum_or_zero(parts().filter_map(|part| part.quantity));
         let expected = parts().filter_map(|part| part.expected);
         if columns.is_export() {
@@ -146,7 +152,9 @@ pub(super) struct RepeatFinder {
     /// summed.
     records: LineClaims<u64>,
     /// Empty unless the rows are added up.
-    parts: LineClaims<Option<SignedUnits>>,
+    parts: LineClaims<Part>,
+    /// By line number, for the rows that hold back any units.
+    held_back: HashMap<u64, HeldBackUnits>,
     variants_of_new_skus: LineClaims,
     new_skus_of_variants: LineClaims,
     /// Empty unless the import regroups.
@@ -175,8 +183,13 @@ impl RepeatFinder {
         }
         let record = (variant, row.name.warehouse_id);
         let names = (row.product_id, new_sku);
+        if row.held_back != HeldBackUnits::default() {
+            self.held_back.insert(row.line, row.held_back);
+        }
         if file.options.sums_repeated_rows() {
-            self.parts.add(row.line, record, names, row.signed);
+            let (units, hints) = (row.signed, row.subtotal_hints);
+            self.parts
+                .add(row.line, record, names, Part { units, hints });
         } else {
             let values = (row.quantity, row.expected, names);
             self.records.add(row.line, record, values, cells_hash);
@@ -204,11 +217,13 @@ impl RepeatFinder {
         self.new_skus.contains(&hash).then_some(sku)
     }
 
-    /// Returns the relations by line number. If rows contradict each other, none of them is
-    /// trusted.
-    pub(super) fn into_relations(mut self, columns: &Columns) -> HashMap<u64, RowRelation> {
-        let mut relations = HashMap::new();
-        for claims in self.records.by_subject() {
+    /// Compares the rows. If they contradict each other, none of them is trusted.
+    pub(super) fn into_repeats(mut self, columns: &Columns) -> Repeats {
+        let mut repeats = Repeats {
+            held_back: self.held_back,
+            ..Repeats::default()
+        };
+        for claims in self.records.by_subject().filter(|claims| claims.len() > 1) {
             let first = claims[0].line;
             for claim in &claims[1..] {
                 let relation = if claim.detail == claims[0].detail {
@@ -216,22 +231,18 @@ impl RepeatFinder {
                 } else {
                     RowRelation::Similar { first }
                 };
-                relations.insert(claim.line, relation);
+                repeats.relations.insert(claim.line, relation);
             }
-            relations.extend(find_contradictions(claims, ColumnRole::Quantity));
+            repeats
+                .relations
+                .extend(find_contradictions(claims, ColumnRole::Quantity));
+            repeats.move_held_back_units_to_first_row(claims, u64::max);
         }
         for parts in self.parts.by_subject().filter(|parts| parts.len() > 1) {
-            relations.extend(parts.iter().map(|part| (part.line, RowRelation::Repeat)));
-            relations.insert(
-                parts[0].line,
-                RowRelation::Total(RowUnits::total(parts, columns)),
-            );
-            if let Some(&LineClaim { line, .. }) = parts.iter().find(|part| part.detail.is_none()) {
-                let relation = RowRelation::Unsummable { line };
-                relations.extend(parts.iter().map(|part| (part.line, relation)));
-            }
-            relations.extend(find_contradictions(parts, ColumnRole::ProductId));
+            let counted = repeats.set_subtotals_aside(parts);
+            repeats.add_up(&counted, columns);
         }
+        let relations = &mut repeats.relations;
         for claims in self.products_of_variants.by_subject() {
             relations.extend(find_contradictions(claims, ColumnRole::ProductId));
         }
@@ -241,7 +252,7 @@ impl RepeatFinder {
         for claims in self.new_skus_of_variants.by_subject() {
             relations.extend(find_contradictions(claims, ColumnRole::Sku));
         }
-        relations
+        repeats
     }
 }
 
@@ -331,6 +342,6 @@ mod tests {
             expected: None,
         });
         let expected = HashMap::from([(2, total), (3, RowRelation::Repeat)]);
-        assert_eq!(repeats.into_relations(file.columns()), expected);
+        assert_eq!(repeats.into_repeats(file.columns()).relations, expected);
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use super::batches::BatchReader;
 use super::incomplete::IncompleteRecords;
 use super::lookalikes::{Lookalikes, NewSkus};
-use super::repeats::{RepeatFinder, RowRelation};
+use super::repeats::{RepeatFinder, Repeats, RowRelation};
 use crate::domain::operation::{Id, StockKey};
 use crate::files::read::file::StockFile;
 use crate::files::read::rows::RecordName;
@@ -16,7 +16,7 @@ use crate::store::{MAX_PAGE, PageSize};
 #[derive(Debug)]
 pub(crate) struct FirstPassFindings {
     pub(super) from_line: u64,
-    pub(super) relations: HashMap<u64, RowRelation>,
+    pub(super) repeats: Repeats,
     pub(super) lookalikes: HashMap<u64, String>,
     pub(super) incomplete: IncompleteRecords,
     pub(crate) stock: StockBeforeImport,
@@ -35,6 +35,8 @@ pub(crate) struct FirstPassFindings {
 pub(crate) struct StockBeforeImport {
     /// The warehouses that have records.
     pub(crate) warehouses: BTreeSet<Id>,
+    /// The warehouses that have available units, but no row in the file.
+    pub(crate) unlisted_warehouses: BTreeSet<Id>,
     /// The records in the file's warehouses that have available units but are not listed in the
     /// file.
     pub(crate) absent: Vec<StockKey>,
@@ -74,12 +76,14 @@ impl FirstPassFindings {
             incomplete.uncounted.add(&batch.uncounted_targets);
             progress();
         }
-        let mut relations = repeats.into_relations(file.columns());
-        relations.retain(|line, _| *line >= from_line);
+        let mut repeats = repeats.into_repeats(file.columns());
+        repeats.relations.retain(|line, _| *line >= from_line);
         let is_invalid = |relation: &RowRelation| {
             matches!(
                 relation,
-                RowRelation::Contradiction { .. } | RowRelation::Unsummable { .. }
+                RowRelation::Contradiction { .. }
+                    | RowRelation::Unsummable { .. }
+                    | RowRelation::Subtotal
             )
         };
         let seen = batches.rows.seen;
@@ -91,8 +95,8 @@ impl FirstPassFindings {
         };
         Ok(Self {
             from_line,
-            has_invalid_rows: has_invalid_rows || relations.values().any(is_invalid),
-            relations,
+            has_invalid_rows: has_invalid_rows || repeats.relations.values().any(is_invalid),
+            repeats,
             incomplete,
             stock: StockBeforeImport::read(inventory, named, listed, &mut lookalikes).await?,
             lookalikes: lookalikes.similar_skus,
@@ -124,10 +128,12 @@ impl StockBeforeImport {
                 }
                 let key = record.item.key;
                 stock.warehouses.insert(key.warehouse_id);
-                if record.item.levels.available() > 0
-                    && warehouses.contains(&key.warehouse_id)
-                    && named.binary_search(&key).is_err()
-                {
+                if record.item.levels.available() == 0 {
+                    continue;
+                }
+                if !warehouses.contains(&key.warehouse_id) {
+                    stock.unlisted_warehouses.insert(key.warehouse_id);
+                } else if named.binary_search(&key).is_err() {
                     stock.absent.push(key);
                     let words = || RecordName::of(record).to_string();
                     stock.first_absent.get_or_insert_with(words);

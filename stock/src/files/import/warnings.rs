@@ -11,7 +11,7 @@ use crate::files::error::{RowProblem, WarningTopic};
 use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
 use crate::files::read::number::MAX_SPREADSHEET_DIGITS;
-use crate::files::read::rows::{ColumnUnits, RowEntry};
+use crate::files::read::rows::{ColumnUnits, HeldBackUnits, RowEntry};
 use crate::inventory::{Error, Inventory};
 
 /// The warnings about the rows of a batch, including those that confirm the present stock.
@@ -134,13 +134,16 @@ fn lookalike_name_warning(
 fn units_not_for_sale_warning(plan: &RowPlan, columns: &Columns) -> Option<RowProblem> {
     let held = plan.record.map_or(0, units_in_open_orders);
     let is_foreign = |committed: &ColumnUnits| committed.units > held && !columns.is_export();
-    let share = plan.row.unavailable;
-    let ColumnUnits { position, units } = share.or(plan.row.committed.filter(is_foreign))?;
+    let HeldBackUnits {
+        committed,
+        unavailable,
+    } = plan.row.held_back;
+    let cell = unavailable.or(committed.filter(is_foreign))?;
     let mut cause = "the quantity includes these units, so they will be for sale".to_owned();
     if let Some(advice) = columns.advice_for_available_units() {
         cause = format!("{cause}; {advice}");
     }
-    Some(columns.cell_problem(plan.row.line, Some(position), units, cause))
+    Some(columns.cell_problem(cell.line, Some(cell.position), cell.units, cause))
 }
 
 fn orders_subtracted_twice_warning(plan: &RowPlan, columns: &Columns) -> Option<RowProblem> {

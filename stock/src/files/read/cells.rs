@@ -2,6 +2,9 @@
 //!
 //! NOTE: a cause should not contain the value, because rows with the same cause share a message.
 
+mod groups;
+mod guesses;
+
 use std::fmt::Display;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
@@ -12,9 +15,9 @@ use super::number::{
     may_be_rounded, parse_negative_number, parse_whole_number,
 };
 use super::options::Negative;
-use super::rows::{ColumnUnits, RecordName, Row, RowEntry, SignedUnits};
+use super::rows::{ColumnUnits, HeldBackUnits, RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
-use super::sums::{self, RunningTotal};
+use super::sums::{self, RowsAbove, SubtotalHints};
 use super::table::{QuoteIssue, TextRow};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
@@ -67,19 +70,18 @@ pub(super) struct RowCells<'a> {
     line: u64,
     cells: Vec<&'a str>,
     quote_issue: Option<QuoteIssue>,
-    /// The sum of the quantities in the rows above, used to detect a totals row.
-    total_above: RunningTotal,
+    above: &'a RowsAbove,
 }
 
 impl<'a> RowCells<'a> {
-    pub(super) fn new(file: &'a StockFile, row: &'a TextRow, total_above: RunningTotal) -> Self {
+    pub(super) fn new(file: &'a StockFile, row: &'a TextRow, above: &'a RowsAbove) -> Self {
         Self {
             file,
             columns: file.columns(),
             line: row.line,
             cells: row.cells(),
             quote_issue: row.quote_issue,
-            total_above,
+            above,
         }
     }
 
@@ -95,6 +97,9 @@ impl<'a> RowCells<'a> {
             content = Err(self.row_problem(sums::TOTALS_ROW_ERROR));
         }
         let mut warnings = Vec::from_iter(self.shape_warning().filter(|_| content.is_ok()));
+        if content.is_err() {
+            warnings.extend(self.continued_group_warning());
+        }
         let name = if let Ok(Some(row)) = &content {
             warnings.extend(self.value_warnings(row));
             Some(row.name.clone())
@@ -129,13 +134,21 @@ impl<'a> RowCells<'a> {
     pub(super) fn unnumbered_warehouse(&self) -> Option<&str> {
         let text = self.text(self.position(ColumnRole::Warehouse));
         let is_unnumbered = self.check_cells_match_columns().is_ok() && self.is_unnumbered(text);
-        is_unnumbered.then_some(text)
+        (is_unnumbered && !sums::is_totals_label(text)).then_some(text)
     }
 
     /// Whether a row without a readable name may be meant for a record.
     pub(super) fn may_name_a_record(&self) -> bool {
         (self.check_cells_match_columns().is_err() || self.has_sku_or_variant_id())
             && !self.is_totals_row()
+    }
+
+    /// The text that names the row's item, if it has any.
+    pub(super) fn sku_or_id(&self) -> &str {
+        match self.text(self.position(ColumnRole::Sku)) {
+            "" => self.text(self.position(ColumnRole::VariantId)),
+            sku => sku,
+        }
     }
 
     /// Rejects a row whose cells may be in the wrong columns.
@@ -148,8 +161,7 @@ impl<'a> RowCells<'a> {
         let headers = self.columns.headers();
         let found = self.cells.len();
         let expected = headers.len();
-        let unnamed = headers.iter().rev().take_while(|header| header.is_empty());
-        let mut beyond = self.cells.iter().skip(expected - unnamed.count());
+        let mut beyond = self.cells.iter().skip(self.named_column_count());
         let quotes = "a cell that contains the delimiter needs quotes";
         let cause = if found > expected {
             format!("expected {expected} cells, found {found}; {quotes}")
@@ -192,30 +204,15 @@ impl<'a> RowCells<'a> {
         self.cell_problem(expected.or(quantity), SHORT_ROW_WARNING)
     }
 
-    /// Guesses which variants a row without a readable name might refer to. If its cells are in the
-    /// wrong columns or contain embedded rows, any part of the row could be a SKU or an id.
-    fn guess_record_names(&self) -> Vec<RecordName> {
-        if !self.may_name_a_record() {
-            return Vec::new();
-        }
-        let mut texts = Vec::from(
-            [ColumnRole::Sku, ColumnRole::VariantId].map(|role| self.text(self.position(role))),
-        );
-        if self.check_cells_match_columns().is_err() {
-            let separators = [self.file.header.delimiter, '\n', '"'];
-            let parts = self.cells.iter().flat_map(|cell| cell.split(separators));
-            texts.extend(parts.map(str::trim).chain(self.cells.iter().copied()));
-        }
-        let has_ids = self.position(ColumnRole::VariantId).is_some();
-        let name = |text: &str| RecordName {
-            sku: unescape_sku(text).ok().and_then(|text| Sku::new(text).ok()),
-            variant_id: parse_whole_number(text, None)
-                .ok()
-                .and_then(|number| Id::new(number).ok())
-                .filter(|_| has_ids),
-            warehouse_id: Id::default(),
-        };
-        texts.into_iter().map(name).collect()
+    /// The number of columns, without those at the end that have no header.
+    fn named_column_count(&self) -> usize {
+        let headers = self.columns.headers();
+        headers.len()
+            - headers
+                .iter()
+                .rev()
+                .take_while(|header| header.is_empty())
+                .count()
     }
 
     fn is_delivery(&self) -> bool {
@@ -240,12 +237,19 @@ impl<'a> RowCells<'a> {
             quantity: quantity?,
             expected: expected?,
             signed: self.signed_units(),
-            committed: self.open_order_units_in_quantity()?,
-            // Treat an unreadable number of unavailable (damaged or held back) units as absent.
-            // That number is used only for a warning, so it must not make the row invalid.
-            unavailable: self
-                .first_nonzero_column(self.columns.unavailable())
-                .unwrap_or(None),
+            held_back: HeldBackUnits {
+                committed: self.open_order_units_in_quantity()?,
+                // Treat an unreadable number of unavailable (damaged or held back) units as absent.
+                // That number is used only for a warning, so it must not make the row invalid.
+                unavailable: self
+                    .first_nonzero_column(self.columns.unavailable())
+                    .unwrap_or(None),
+            },
+            subtotal_hints: if self.file.options.sums_repeated_rows() {
+                SubtotalHints::of(&self.cells)
+            } else {
+                SubtotalHints::default()
+            },
         }))
     }
 
@@ -267,8 +271,7 @@ impl<'a> RowCells<'a> {
     }
 
     fn has_sku_or_variant_id(&self) -> bool {
-        let has = |role| !self.text(self.position(role)).is_empty();
-        has(ColumnRole::Sku) || has(ColumnRole::VariantId)
+        !self.sku_or_id().is_empty()
     }
 
     fn may_regroup(&self) -> bool {
@@ -276,30 +279,13 @@ impl<'a> RowCells<'a> {
         self.file.options.regroup && has_product && self.has_sku_or_variant_id()
     }
 
-    fn is_totals_row(&self) -> bool {
-        let is_labelled = |role| sums::is_totals_label(self.text(self.position(role)));
-        if is_labelled(ColumnRole::Sku) || is_labelled(ColumnRole::VariantId) {
-            return true;
-        }
-        if self.has_sku_or_variant_id() && self.check_cells_match_columns().is_ok() {
-            return false;
-        }
-        sums::is_unnamed_totals_row(&self.cells, self.readable_quantity(), self.total_above)
-    }
-
     /// Warnings about a valid row.
     fn value_warnings(&self, row: &Row) -> Vec<RowProblem> {
-        let mut warnings = Vec::new();
-        if let (Some(sku), None) = (&row.name.sku, row.name.variant_id) {
-            let position = self.position(ColumnRole::Sku);
-            if is_sku_list(sku.as_str()) {
-                warnings.push(self.cell_problem(position, SKU_LIST_ERROR));
-            }
-            if sums::has_total_word(sku.as_str())
-                && self.total_above.matches_sum_of_several_rows(row.quantity)
-            {
-                warnings.push(self.cell_problem(position, sums::TOTALS_ROW_WARNING));
-            }
+        let mut warnings = Vec::from_iter(self.totals_row_warning());
+        if let (Some(sku), None) = (&row.name.sku, row.name.variant_id)
+            && is_sku_list(sku.as_str())
+        {
+            warnings.push(self.cell_problem(self.position(ColumnRole::Sku), SKU_LIST_ERROR));
         }
         if let Some((position, no)) = self.columns.tracker
             && row.quantity.or(row.expected).map(Quantity::get) == Some(0)
@@ -457,7 +443,11 @@ impl<'a> RowCells<'a> {
     fn first_nonzero_column(&self, positions: &[usize]) -> Result<Option<ColumnUnits>, RowProblem> {
         for &position in positions {
             if let Some(units @ 1..) = self.parse_quantity_at(Some(position))?.map(Quantity::get) {
-                return Ok(Some(ColumnUnits { position, units }));
+                return Ok(Some(ColumnUnits {
+                    line: self.line,
+                    position,
+                    units,
+                }));
             }
         }
         Ok(None)

@@ -95,6 +95,12 @@ impl StockFile {
         (!has_column).then(|| self.options.warehouse_id_for_name("").unwrap_or_default())
     }
 
+    /// The warehouses that the flags say the file is about.
+    pub(crate) fn expected_warehouses(&self) -> BTreeSet<Id> {
+        let mapped = self.options.warehouse.iter().map(|named| named.id);
+        mapped.chain(self.assumed_warehouse()).collect()
+    }
+
     /// The warnings about the whole file.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let columns = self.columns();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::cells::RowCells;
 use super::file::StockFile;
 use super::rows::{Row, RowEntry};
-use super::sums::RunningTotal;
+use super::sums::RowsAbove;
 use super::table::TextRowReader;
 use crate::domain::operation::Id;
 use crate::files::error::FileError;
@@ -22,7 +22,6 @@ pub(crate) struct ReadSummary {
     pub(crate) unnumbered: Vec<String>,
     /// The first line that may name a record, but cannot be read.
     pub(crate) unreadable: Option<u64>,
-    sum: RunningTotal,
 }
 
 /// Reads and validates the rows below the header.
@@ -30,6 +29,7 @@ pub(crate) struct ReadSummary {
 pub(crate) struct RowReader<'a> {
     file: &'a StockFile,
     table: TextRowReader,
+    above: RowsAbove,
     pub(crate) seen: ReadSummary,
 }
 
@@ -40,6 +40,7 @@ impl<'a> RowReader<'a> {
         Ok(Self {
             file,
             table: file.reader_below_header()?,
+            above: RowsAbove::default(),
             seen: ReadSummary::default(),
         })
     }
@@ -47,12 +48,19 @@ impl<'a> RowReader<'a> {
     pub(crate) fn next_entry(&mut self) -> Result<Option<RowEntry<Row>>, FileError> {
         let columns = self.file.columns();
         while let Some(row) = self.table.next_row(Some(columns))? {
-            let cells = RowCells::new(self.file, &row, self.seen.sum);
+            let cells = RowCells::new(self.file, &row, &self.above);
             // Skip further copies of the header row, which printed lists and concatenated files
             // contain.
             if !cells.is_header() {
                 let entry = cells.parse_entry();
                 self.seen.note_row(&cells, &entry);
+                if cells.may_be_totals_row() {
+                    self.above.end_group();
+                } else {
+                    let (name, quantity) =
+                        (cells.sku_or_id().to_owned(), cells.readable_quantity());
+                    self.above.add_row(name, quantity);
+                }
                 return Ok(Some(entry));
             }
         }
@@ -62,7 +70,6 @@ impl<'a> RowReader<'a> {
 
 impl ReadSummary {
     fn note_row(&mut self, cells: &RowCells<'_>, entry: &RowEntry<Row>) {
-        self.sum.add(cells.readable_quantity());
         if let Some(name) = &entry.name {
             self.warehouses.insert(name.warehouse_id);
         } else if let Some(warehouse) = cells.unnumbered_warehouse() {

@@ -93,7 +93,8 @@ async fn invalid_import_rows_with_the_same_cause_share_one_message() {
         )
         .has_error("invalid: line 3", "--warehouse NAME=NUMBER")
         .has_error("invalid: line 3", "(1200 rows: lines 3, 5, 7")
-        .has_messages(3);
+        .has_error("warning: line 4", "(1199 rows: lines 4, 6, 8")
+        .has_messages(4);
 }
 
 #[tokio::test]

@@ -79,6 +79,36 @@ async fn records_missing_from_an_import_are_reported_or_zeroed_with_absent_zero(
 }
 
 #[tokio::test]
+async fn absent_zero_names_a_warehouse_without_rows_and_leaves_it_unchanged() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,warehouse,qty\nA,0,1\nA,1,5\nA,2,0\n").await;
+    let before = shop.levels().await;
+    for (file, flags, named) in [
+        ("sku,qty\n", "--warehouse=1", &[1][..]),
+        ("sku,qty\n", "", &[0]),
+        ("sku,warehouse,qty\n", "", &[0, 1]),
+        (
+            "sku,warehouse,qty\nA,Main,1\n",
+            "--warehouse=Main=0 --warehouse=Depot=1",
+            &[1],
+        ),
+        (
+            "sku,warehouse,qty\nA,Main,1\n",
+            "--warehouse=Main=0 --warehouse=Empty=2",
+            &[],
+        ),
+    ] {
+        let flags = Vec::from_iter(flags.split_whitespace().chain(ZERO));
+        let said = shop.apply_with(file, &flags).await;
+        for warehouse in named {
+            said.has_error("warning", &format!("no row for warehouse {warehouse}"));
+        }
+        assert_eq!(said.has_messages(named.len()).status, Some(0));
+    }
+    assert_eq!(shop.levels().await, before);
+}
+
+#[tokio::test]
 async fn an_import_zeroes_no_missing_record_while_a_row_is_unreadable() {
     let shop = Shop::sqlite();
     shop.apply("sku,qty\nA,1\n4006381333931,5\n").await;

@@ -114,3 +114,116 @@ async fn a_row_at_an_unmapped_location_does_not_keep_its_sku_from_being_absent()
     let (said, stock) = sum(file, "--skip-invalid --absent zero").await;
     assert_eq!(stock, 0, "{said:#?}");
 }
+
+#[tokio::test]
+async fn a_subtotal_of_a_record_is_a_totals_row_and_weaker_signs_get_a_warning() {
+    const INVALID: &str = "invalid: line 4";
+    const WARNING: &str = "warning: line 4";
+    for (rows, right, message) in [
+        ("B,1,60\nB,2,40\nB,Total,100", 100, Some(INVALID)),
+        ("B,1,60\nB,2,-10\nB,Summe:,50", 50, Some(INVALID)),
+        (
+            "B,1,6\nB,2,4\nB,Subtotal,10\nB,3,5\nB,Subtotal,5\nB,Total,15",
+            15,
+            Some(INVALID),
+        ),
+        ("B,1,60\nB,2,40\nB,Total,99", 199, Some(WARNING)),
+        ("B,1,60\nB,2,40\nB,Zwischensumme,100", 200, Some(WARNING)),
+        ("B,1,60\nB,2,40\nB,,100", 200, Some(WARNING)),
+        ("B,1,60\nB,2,40\nB,'Total,100", 200, Some(WARNING)),
+        ("B,1,60\nB,2,40\nB,3,100", 200, None),
+        ("B,1,60\nB,,60", 120, None),
+        ("B,Total,60\nB,Total,60", 120, None),
+    ] {
+        let file = format!("sku,shelf,qty\n{rows}\nA,1,1\n");
+        let (said, stock) = sum(&file, "--skip-invalid --negative zero").await;
+        assert_eq!(stock, right, "{file}: {said:#?}");
+        match message {
+            Some(start) => said.has_error(start, "a totals row").has_messages(1),
+            None => said.is_clean(),
+        };
+    }
+    let (shop, file) = (Shop::sqlite(), "sku,shelf,qty\nB,Total,60\nB,1,60\n");
+    let said = shop.apply_with(file, &["--add", "7"]).await;
+    said.has_error("invalid: line 2", "a totals row");
+    assert_eq!(shop.levels().await, levels(&[]));
+    shop.apply_with(file, &["--add", "7", "--skip-invalid"])
+        .await;
+    assert_eq!(shop.levels().await, levels(&[("B", 60)]));
+}
+
+#[tokio::test]
+async fn every_subtotal_below_a_group_of_rows_gets_a_message() {
+    for (rows, message, lines) in [
+        (
+            "A,0,,5\nC,0,,6\nC,0,,4\nC Total,0,,10\nD,0,,7\nSumme D,0,,7",
+            "warning: line 5",
+            "(2 rows: lines 5, 7",
+        ),
+        (
+            "A,0,,6\nB,0,,4\n合計1,0,,10\nC,0,,2\nD,0,,1\n合計2,0,,3\n合計3,0,,13",
+            "warning: line 4",
+            "(3 rows: lines 4, 7",
+        ),
+        (
+            "A,0,,6\nB,0,,4\n,,,10\nC,0,,2\nD,0,,1\n,,,3",
+            "invalid: line 4",
+            "(2 rows: lines 4, 7",
+        ),
+        ("A,1,,6\nA,2,,4\nA,Total,,10", "invalid: line 4", ""),
+        ("A,1,,6\nA,2,,4\nA,,Total,10", "warning: line 4", ""),
+    ] {
+        let file = format!("sku,warehouse,shelf,qty\n{rows}\n");
+        let said = Shop::sqlite()
+            .import(file, &["--repeats=add", "--warehouse=0"])
+            .await;
+        said.has_error(message, "a totals row")
+            .has_error(message, lines)
+            .has_messages(1);
+    }
+}
+
+#[tokio::test]
+async fn a_row_without_a_sku_names_the_item_above_it() {
+    for (rows, flag) in [
+        ("B,1,60\n,2,40\n,3,5", "--repeats=add"),
+        ("B,1,60\n,2,40", "--repeats=agree"),
+        ("B,1,60\n,2,40", "--add=7"),
+        ("B,1,30\nB,2,30\n,3,60", "--repeats=add"),
+    ] {
+        let file = format!("sku,shelf,qty\n{rows}\n");
+        let said = Shop::sqlite()
+            .apply_with(file, &["--skip-invalid", flag])
+            .await;
+        said.has_error("warning: line", "may belong to `B`")
+            .has_messages(2);
+    }
+    let said = Shop::sqlite().import("sku,qty\nB,60\n,40\n", &[]).await;
+    said.has_error("invalid: line 3", "fill in its SKU, even if the row above");
+}
+
+#[tokio::test]
+async fn a_row_with_misplaced_cells_skips_only_the_variants_that_it_can_mean() {
+    for (rows, is_skipped) in [
+        ("variant_id,qty,note\n1,5,x\n7,1,red, large", false),
+        ("variant_id,note,qty\n1,x,5\n7,1", false),
+        ("name,variant_id,note,qty\nx,1,x,5\nx,7,red, large,1", false),
+        ("variant_id,qty,note\n1,5,x\n1,2,red, large", true),
+        ("variant_id,qty,note\n1,5,x\n,1,2,red", true),
+        ("variant_id,qty,note\n1,5,x\n7,2,red,1,2,red", true),
+        ("name,variant_id,qty\nx,1,5\nred, large,1,2", true),
+        ("name,variant_id,qty\nx,1,5\n1,2", true),
+    ] {
+        let shop = Shop::sqlite();
+        shop.apply("sku,variant_id,qty\nB,1,100\n").await;
+        let said = shop
+            .apply_with(rows, &["--repeats=add", "--skip-invalid"])
+            .await;
+        let right = if is_skipped { 100 } else { 5 };
+        assert_eq!(
+            shop.levels().await,
+            levels(&[("B", right)]),
+            "{rows}: {said:#?}"
+        );
+    }
+}

@@ -1,0 +1,129 @@
+//! The order of a record's rows changes neither its stock nor the kinds of its messages.
+
+use std::collections::BTreeSet;
+
+use clap::Parser;
+use rand::RngExt as _;
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom as _, SliceRandom as _};
+
+use super::*;
+use crate::files::read::options::Options;
+use crate::files::read::source::RereadableFile;
+use crate::inventory::NewRecord;
+
+const RECORDS: u64 = 300;
+
+#[derive(Parser)]
+struct Flags {
+    #[command(flatten)]
+    options: Options,
+}
+
+/// What an import has done to one record.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Effect {
+    stock: Option<u64>,
+    /// The causes of its messages, without their numbers.
+    messages: BTreeSet<String>,
+}
+
+/// Two to four shelves, and sometimes a subtotal.
+fn random_rows(variant: u64, rng: &mut StdRng) -> Vec<String> {
+    let mut rows = Vec::new();
+    let mut sum = 0;
+    for shelf in 0..rng.random_range(2..=4) {
+        let choices = [
+            "10", "10", "10", "10", "10", "10", "20", "20", "0", "", "4O",
+        ];
+        let units = choices.choose(rng).unwrap();
+        sum += units.parse().unwrap_or(0);
+        let [unavailable, committed] = [(); 2].map(|()| 2 * u8::from(rng.random_ratio(1, 5)));
+        rows.push(format!(
+            "{variant},{shelf},{units},{unavailable},{committed}"
+        ));
+    }
+    if let Some(label) = ["Total", "Zwischensumme", ""].get(rng.random_range(0..6)) {
+        rows.push(format!("{variant},{label},{sum},0,0"));
+    }
+    rows
+}
+
+/// Opens an inventory that has every other variant. An order holds three units of each.
+async fn inventory_with_open_order(folder: &tempfile::TempDir) -> Inventory {
+    let url = format!("sqlite:{}", folder.path().join("stock.db").display());
+    let inventory = Inventory::builder(&url).open().await.unwrap();
+    let variants = || (0..RECORDS).step_by(2);
+    let record = |variant| NewRecord::new(format!("S{variant}"), 100).variant(variant);
+    let records = Vec::from_iter(variants().map(record));
+    inventory.create_all_without_limit(&records).await.unwrap();
+    let skus = Vec::from_iter(variants().map(|variant| format!("S{variant}")));
+    let lines = skus.iter().map(|sku| (&**sku, 3));
+    inventory.order("1").lock(lines).await.unwrap();
+    inventory
+}
+
+/// Applies the valid rows. `records` has the rows of each variant.
+async fn import(records: &[Vec<String>], flag: &str) -> Vec<Effect> {
+    let rows = records.concat().join("\n");
+    let text = format!("variant_id,shelf,On hand,Unavailable,Committed\n{rows}\n");
+    let source = RereadableFile::copy_to_temp_file(text.as_bytes(), None).unwrap();
+    let file = StockFile::new(source, &Flags::parse_from(["import", flag]).options).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let inventory = inventory_with_open_order(&folder).await;
+    let survey = FirstPassFindings::run(&inventory, &file, 1, || ())
+        .await
+        .unwrap();
+    let mut import = Import::new(&inventory, &file, &survey).unwrap();
+    let mut problems = Vec::new();
+    while let Some(mut report) = import.plan_next_batch().await.unwrap() {
+        import.apply(&mut report).await.unwrap();
+        problems.extend(report.warnings);
+        for outcome in report.outcomes {
+            if let RowOutcome::Invalid(problem) | RowOutcome::Refused(problem) = outcome {
+                problems.push(problem);
+            }
+        }
+    }
+    let keys = Vec::from_iter((0..RECORDS).map(|variant| StockKey::new(variant, 0).unwrap()));
+    let stored = inventory.stored_records(&keys).await.unwrap();
+    let mut lines = 2..2;
+    let effect = |(key, rows): (&StockKey, &Vec<String>)| {
+        lines = lines.end..lines.end + rows.len() as u64;
+        let own = problems
+            .iter()
+            .filter(|problem| lines.contains(&problem.line));
+        Effect {
+            stock: stored.get(key).map(|record| record.levels.stock()),
+            messages: own
+                .map(|problem| problem.cause.replace(char::is_numeric, ""))
+                .collect(),
+        }
+    };
+    keys.iter().zip(records).map(effect).collect()
+}
+
+#[tokio::test]
+async fn shuffling_the_rows_of_each_record_changes_neither_the_stock_nor_the_kinds_of_messages() {
+    let mut rng = testkit::seeded_rng();
+    for flag in ["--repeats=add", "--repeats=agree", "--add=7"] {
+        let records = Vec::from_iter((0..RECORDS).map(|variant| random_rows(variant, &mut rng)));
+        let mut shuffled = records.clone();
+        shuffled.iter_mut().for_each(|rows| rows.shuffle(&mut rng));
+        let (first, second) = (import(&records, flag).await, import(&shuffled, flag).await);
+        for (index, (first, second)) in first.iter().zip(&second).enumerate() {
+            assert_eq!(
+                first, second,
+                "{flag}: {:?} and {:?}",
+                records[index], shuffled[index]
+            );
+        }
+        let is_changed = |effect: &&Effect| effect.stock.is_some_and(|stock| stock != 100);
+        assert!(
+            first
+                .iter()
+                .filter(is_changed)
+                .any(|effect| !effect.messages.is_empty())
+        );
+    }
+}

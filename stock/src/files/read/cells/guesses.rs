@@ -1,0 +1,72 @@
+//! Guesses which variants a row without a readable name might refer to. A wrong guess only skips a
+//! record, while a missed one sets it from a part of its rows.
+
+use std::ops::RangeInclusive;
+
+use super::RowCells;
+use crate::domain::operation::Id;
+use crate::domain::sku::Sku;
+use crate::files::read::columns::ColumnRole;
+use crate::files::read::number::{is_number, parse_whole_number};
+use crate::files::read::rows::RecordName;
+use crate::files::read::sku_cell::unescape_sku;
+
+impl RowCells<'_> {
+    pub(super) fn guess_record_names(&self) -> Vec<RecordName> {
+        if !self.may_name_a_record() {
+            return Vec::new();
+        }
+        let name = |sku, variant_id| RecordName {
+            sku,
+            variant_id,
+            warehouse_id: Id::default(),
+        };
+        let mut names = Vec::new();
+        for text in self.texts_that_may_be(ColumnRole::Sku) {
+            let sku = unescape_sku(text).ok().and_then(|text| Sku::new(text).ok());
+            names.push(name(sku, None));
+        }
+        for text in self.texts_that_may_be(ColumnRole::VariantId) {
+            let number = parse_whole_number(text, None).ok();
+            names.push(name(None, number.and_then(|number| Id::new(number).ok())));
+        }
+        names
+    }
+
+    /// The parts of the row that may belong in a column. If its cells are in the wrong columns,
+    /// that is any text, but a number only near the column, because it is probably a quantity.
+    fn texts_that_may_be(&self, role: ColumnRole) -> Vec<&str> {
+        let Some(column) = self.position(role) else {
+            return Vec::new();
+        };
+        if self.check_cells_match_columns().is_ok() {
+            return vec![self.text(Some(column))];
+        }
+        let near = self.positions_near(column);
+        let separators = [self.file.header.delimiter, '\n', '"'];
+        let mut texts = Vec::new();
+        for (position, &cell) in self.cells.iter().enumerate() {
+            let parts = cell.split(separators).map(str::trim).chain([cell]);
+            texts.extend(parts.filter(|part| near.contains(&position) || !is_number(part)));
+        }
+        texts
+    }
+
+    /// Where a column's number may have ended up. Each missing or stray delimiter moves it by one
+    /// cell at most, and none moves a number that starts the row. If the row may contain other
+    /// rows, the number can be anywhere.
+    fn positions_near(&self, column: usize) -> RangeInclusive<usize> {
+        let (found, expected) = (self.cells.len(), self.named_column_count());
+        if self.quote_issue.is_some() || found >= 2 * expected {
+            0..=found
+        } else if column == 0 && is_number(self.text(Some(0))) {
+            0..=0
+        } else {
+            let (missing, stray) = (
+                expected.saturating_sub(found),
+                found.saturating_sub(expected),
+            );
+            column.saturating_sub(missing)..=column + stray
+        }
+    }
+}

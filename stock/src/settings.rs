@@ -117,8 +117,9 @@ pub struct Settings {
     /// as VARIANT/WAREHOUSE ids. Requires REDIS_HOST
     #[arg(long, env = "STOCK_CACHE_WARM", value_delimiter = ',', value_parser = parse_stock_key)]
     pub cache_warm: Vec<StockKey>,
-    /// Age at which log entries and closed holds are deleted, such as 90d (at least 1h) [default:
-    /// never]. If a client retries a request after that time, it is applied again
+    /// Age at which log entries and closed holds are deleted, such as 90d (at least 1h; m means
+    /// minutes) [default: never]. If a client retries a request after that time, it is applied
+    /// again
     #[arg(long, env = "STOCK_RETENTION", value_parser = parse_age_of_at_least_an_hour)]
     pub retention: Option<Duration>,
     /// Address and port to listen on. Port 0 picks a free port. Non-loopback addresses require a

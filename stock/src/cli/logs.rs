@@ -1,12 +1,13 @@
 //! `stock logs prune`: deletes old log entries and closed holds.
 
+use std::io::{self, IsTerminal as _};
 use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 
 use super::admin::open_existing_store;
-use super::output::print_line;
+use super::output::{eprint_line, print_line};
 use super::show_only_settings;
 use crate::settings::{Settings, SettingsError};
 use crate::store::pruning::{MAX_CLOCK_DIFFERENCE, earlier_clock_time};
@@ -35,7 +36,11 @@ pub(crate) struct Prune {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Cutoff {
     Time(SystemTime),
-    Age(Duration),
+    Age {
+        age: Duration,
+        /// The number before an `m` that was read as minutes, but may be meant as months.
+        doubtful_minutes: Option<u64>,
+    },
 }
 
 impl Logs {
@@ -46,6 +51,13 @@ impl Logs {
 
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
         let Self::Prune(Prune { before, .. }) = self;
+        if let Cutoff::Age {
+            doubtful_minutes: Some(minutes),
+            ..
+        } = before
+        {
+            confirm_minutes_on_terminal(*minutes)?;
+        }
         let (url, store) = open_existing_store(settings).await?;
         let pruned = match *before {
             Cutoff::Time(time) => {
@@ -56,7 +68,7 @@ impl Logs {
                 ensure_past(time, now)?;
                 prune_before(&store, time, earlier_clock_time(now)).await
             }
-            Cutoff::Age(age) => store.prune_older_than(age).await,
+            Cutoff::Age { age, .. } => store.prune_older_than(age).await,
         };
         let (removed, holds) = pruned.with_context(|| url.to_string())?;
         store.close().await;
@@ -73,8 +85,44 @@ fn parse_cutoff(text: &str) -> Result<Cutoff, &'static str> {
     humantime::parse_rfc3339_weak(text)
         .or_else(|_| humantime::parse_rfc3339_weak(&midnight))
         .map(Cutoff::Time)
-        .or_else(|_| humantime::parse_duration(text).map(Cutoff::Age))
+        .or_else(|_| {
+            let doubtful_minutes = minutes_that_may_be_months(text);
+            humantime::parse_duration(text).map(|age| Cutoff::Age {
+                age,
+                doubtful_minutes,
+            })
+        })
         .map_err(|_| "expected 2026-01-31, 2026-01-31T12:00:00Z or an age like 90d")
+}
+
+/// Finds a bare `m`, which backup tools read as months. After hours, it can only mean minutes.
+fn minutes_that_may_be_months(age: &str) -> Option<u64> {
+    let numbers = age.split(|c: char| !c.is_ascii_digit() && c != '.');
+    let units = age.split(|c: char| !c.is_alphabetic());
+    let parts = numbers
+        .filter(|number| !number.is_empty())
+        .zip(units.filter(|unit| !unit.is_empty()));
+    let mut before_hours = parts.take_while(|(_, unit)| !unit.starts_with('h'));
+    let (number, _) = before_hours.find(|(_, unit)| *unit == "m")?;
+    number.split('.').next()?.parse().ok()
+}
+
+/// Fails unless the user confirms. Without a terminal, there is no user to ask.
+fn confirm_minutes_on_terminal(minutes: u64) -> anyhow::Result<()> {
+    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+        return Ok(());
+    }
+    eprint_line(format_args!(
+        "In --before, m means minutes. Write {minutes}months for months, or {minutes}min to skip this \
+         question.\nDid you mean minutes? Pruning cannot be undone. [y/N]"
+    ));
+    let mut answer = String::new();
+    io::stdin()
+        .read_line(&mut answer)
+        .context("cannot read the answer")?;
+    let is_confirmed = ["y", "yes"].contains(&&*answer.trim().to_lowercase());
+    anyhow::ensure!(is_confirmed, "nothing was pruned");
+    Ok(())
 }
 
 /// Prunes up to `time`, or not at all if that is in the future. Pruning up to `now` instead would
@@ -114,10 +162,22 @@ mod tests {
         let time = |seconds| Cutoff::Time(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds));
         assert_eq!(parse_cutoff("1970-01-02"), Ok(time(86_400)));
         assert_eq!(parse_cutoff("1970-01-01T00:00:01Z"), Ok(time(1)));
-        assert_eq!(
-            parse_cutoff("1h"),
-            Ok(Cutoff::Age(Duration::from_secs(3_600)))
-        );
+        for (text, minutes, doubtful_minutes) in [
+            ("1h", 60, None),
+            ("6min", 6, None),
+            ("1h30m", 90, None),
+            ("6m", 6, Some(6)),
+            ("1d 6 m", 1_446, Some(6)),
+        ] {
+            let age = Duration::from_secs(60 * minutes);
+            assert_eq!(
+                parse_cutoff(text),
+                Ok(Cutoff::Age {
+                    age,
+                    doubtful_minutes
+                })
+            );
+        }
         for nonsense in ["", "yesterday", "2026-13-01", "-1d"] {
             assert!(parse_cutoff(nonsense).is_err(), "{nonsense}");
         }

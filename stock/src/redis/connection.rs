@@ -48,7 +48,10 @@ impl Connection {
             .redis_settings()
             .clone()
             .set_protocol(ProtocolVersion::RESP3);
-        let client = Client::open(info.clone().set_redis_settings(settings))?;
+        // Otherwise a command waits until the server has acknowledged the previous one.
+        let tcp = info.tcp_settings().clone().set_nodelay(true);
+        let info = info.clone().set_redis_settings(settings);
+        let client = Client::open(info.set_tcp_settings(tcp))?;
         let end = CancellationToken::new();
         let ended = end.clone();
         let on_push = move |push: PushInfo| {

@@ -91,6 +91,10 @@ impl Service {
         status.unwrap().code()
     }
 
+    pub(crate) fn id(&self) -> u32 {
+        self.server.id()
+    }
+
     pub(crate) fn url(&self) -> &str {
         self.client.url()
     }

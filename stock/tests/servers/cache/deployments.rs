@@ -124,3 +124,25 @@ async fn a_redis_password_may_have_any_character_and_is_shown_nowhere() {
         "{said:?}"
     );
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn connections_to_the_shared_redis_send_each_command_at_once() {
+    use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
+
+    let redis = RedisServer::start().await.unwrap();
+    let port = redis.port().to_string();
+    let service = Service::start(&[("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &port)]).await;
+    eventually(async || service.figure("stock_cache_connected").await > 0.5).await;
+    let pid = Pid::from_raw(service.id().cast_signed()).unwrap();
+    let process = pidfd_open(pid, PidfdFlags::empty()).unwrap();
+    let files =
+        (0..256).filter_map(|number| pidfd_getfd(&process, number, PidfdGetfdFlags::empty()).ok());
+    let sockets = files.map(std::net::TcpStream::from);
+    let to_redis = sockets.filter(|socket| socket.peer_addr().ok() == Some(redis.addr()));
+    let no_delay = Vec::from_iter(to_redis.map(|socket| socket.nodelay().unwrap()));
+    assert!(
+        !no_delay.is_empty() && !no_delay.contains(&false),
+        "{no_delay:?}"
+    );
+}

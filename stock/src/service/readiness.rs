@@ -152,7 +152,8 @@ async fn check_database_writable(instance: &Instance) -> Option<Fault> {
             let is_read_only_file = is_file && matches!(error, StoreError::ReadOnly(_));
             let mut fault = Fault::from_error("database", store.url(), &error.into());
             if is_read_only_file {
-                fault.summary += &format!(" ({SQLITE_ACCESS_ADVICE})");
+                fault.summary +=
+                    &format!(" ({SQLITE_ACCESS_ADVICE}; if it already can, restart the instance)");
             }
             return Some(fault);
         }

@@ -60,7 +60,12 @@ async fn is_degraded_while_files_are_read_only(shop: &Shop) {
     };
 
     let readiness = client.until_readyz_contains(ADVICE).await;
-    assert_eq!(readiness.ok()["status"], "degraded");
+    let readiness = readiness.ok();
+    assert_eq!(readiness["status"], "degraded");
+    assert!(
+        readiness.to_string().contains("restart the instance"),
+        "{readiness}"
+    );
     eventually(async || reports_writable(0).await).await;
     let rejected = lock().await;
     rejected.is_problem(503, "store_read_only");

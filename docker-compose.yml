@@ -92,6 +92,8 @@ services:
     ports: ["127.0.0.1:${STOCK_1_PORT:-8081}:8080"]
   stock-2:
     <<: *stock
+    # Uses the image that stock-1 has built or pulled.
+    pull_policy: never
     depends_on:
       <<: *servers
       # Makes Compose build the image before this service looks for it.

@@ -199,6 +199,20 @@ async fn prometheus_has_a_monitor_token_in_the_manifest_and_the_compose_file() {
     assert_only_monitors(include_str!("../../../config/token"), tokens).await;
 }
 
+/// Otherwise `docker compose pull --ignore-buildable` looks for that image in a registry.
+#[test]
+fn compose_services_that_use_the_built_image_either_build_it_or_never_pull_it() {
+    let compose = include_str!("../../../docker-compose.yml");
+    let services = Vec::from_iter(compose.split("    <<: *stock\n").skip(1));
+    assert_eq!(services.len(), 2);
+    for service in services {
+        assert!(
+            service.contains("\n    build:") || service.contains("\n    pull_policy: never"),
+            "{service}"
+        );
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_kubernetes_lock_node_admits_only_instances_and_grants_locks_once_ready() {
     assert_eq!(told("node-client"), ["Deployment 6379"]);

@@ -206,9 +206,10 @@ impl Locks {
             .with_context(|| url.to_string())?;
         store.close().await;
         match nodes.len() {
-            0 if is_file => print_line(format_args!("in-process lock nodes adopted for {url}"))?,
             0 => print_line(format_args!(
-                "an empty list of lock nodes adopted for {url}"
+                "{url} now has no lock nodes, because REDLOCK_NODES names none. Instances that list \
+                 any will refuse to start. If that is a mistake, run this command again with their \
+                 list"
             ))?,
             1 => print_line(format_args!("1 lock node adopted for {url}"))?,
             nodes => print_line(format_args!("{nodes} lock nodes adopted for {url}"))?,
@@ -265,7 +266,9 @@ fn describe_setting_source(shown: &Shown) -> String {
 }
 
 /// Opens the database, but does not create a missing SQLite file.
-pub(super) async fn open_existing_store(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> {
+pub(super) async fn open_existing_store(
+    settings: &Settings,
+) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> {
     if let DatabaseUrl::Sqlite(file) = settings.database()?
         && matches!(file.path.try_exists(), Ok(false))
     {

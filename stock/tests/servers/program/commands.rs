@@ -240,7 +240,8 @@ async fn locks_adopt_accepts_an_explicitly_empty_list_and_ends_the_warning() {
     let adopt = async |flags: &[&str], variables: &[(&str, &str)]| {
         let arguments = [&["locks", "adopt"], flags].concat();
         let output = run(&folder, &arguments, &[&[database], variables].concat()).await;
-        output.status.code()
+        let is_empty = String::from_utf8_lossy(&output.stdout).contains("now has no lock nodes");
+        (output.status.code(), is_empty)
     };
     let warns = async || {
         let service = Service::start_in(&folder, &[database]).await;
@@ -253,11 +254,11 @@ async fn locks_adopt_accepts_an_explicitly_empty_list_and_ends_the_warning() {
     ] {
         assert_eq!(
             adopt(&["--redlock-nodes=redis://127.0.0.1:1"], &[]).await,
-            Some(0)
+            (Some(0), false)
         );
-        assert_eq!(adopt(&[], &[]).await, Some(2));
+        assert_eq!(adopt(&[], &[]).await, (Some(2), false));
         assert!(warns().await);
-        assert_eq!(adopt(flags, variables).await, Some(0));
+        assert_eq!(adopt(flags, variables).await, (Some(0), true));
         assert!(!warns().await);
     }
 }

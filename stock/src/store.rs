@@ -36,6 +36,7 @@ pub mod page;
 mod products;
 pub(crate) mod pruning;
 mod records;
+pub(crate) mod round_trip;
 mod schema;
 mod shared_query;
 mod skus;

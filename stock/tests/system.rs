@@ -19,4 +19,3 @@ mod restore;
 mod rows_read;
 mod schemathesis;
 mod slow_clients;
-mod slow_writer;

@@ -10,3 +10,4 @@ mod forwarding;
 mod repository;
 mod resident;
 mod service;
+mod slow_writer;

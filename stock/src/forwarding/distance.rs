@@ -11,33 +11,39 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use crate::store::round_trip::RoundTrip;
+
 /// How many recent round trips count. A busy instance measures one every two seconds.
 const RECENT_ROUND_TRIPS: usize = 4;
+
+/// How long an instance that has given way waits for a nearer one to take a free lease.
+const HEAD_START_OF_NEARER_INSTANCES: Duration = Duration::from_secs(10);
 
 /// The recent round trips from this instance to the database.
 #[derive(Debug, Default)]
 pub(super) struct Distance {
-    round_trips: VecDeque<Duration>,
+    round_trips: VecDeque<RoundTrip>,
     /// The round trip of the nearer instance to which this one has given way.
     nearer: Option<Duration>,
 }
 
 impl Distance {
-    pub(super) fn note_round_trip(&mut self, round_trip: Duration) {
+    pub(super) fn note_round_trip(&mut self, round_trip: RoundTrip) {
         self.round_trips.push_front(round_trip);
         self.round_trips.truncate(RECENT_ROUND_TRIPS);
-        self.nearer.take_if(|nearer| !is_far(round_trip, *nearer));
+        self.nearer
+            .take_if(|nearer| !is_far(round_trip.at_most, *nearer));
     }
 
     /// The figure that this instance sends to the writer.
     pub(super) fn worst_round_trip(&self) -> Option<Duration> {
-        self.recent_round_trips()?.max()
+        self.recent_round_trips()?.map(|trip| trip.at_most).max()
     }
 
     /// Gives way if this instance is much further from the database than a sender. Returns this
     /// instance's round trip if it gives way now, and had not already.
     pub(super) fn give_way_if_further_than(&mut self, sender: Duration) -> Option<Duration> {
-        let best = self.recent_round_trips()?.min();
+        let best = self.recent_round_trips()?.map(|trip| trip.at_least).min();
         let best = best.filter(|best| is_far(*best, sender))?;
         self.nearer.replace(sender).is_none().then_some(best)
     }
@@ -47,13 +53,18 @@ impl Distance {
         self.nearer.is_some()
     }
 
-    pub(super) fn forget_nearer_instance(&mut self) {
-        self.nearer = None;
+    /// Whether this instance still waits for a nearer one to take the free lease. After the head
+    /// start, it forgets that instance, which is idle or gone.
+    pub(super) fn waits_for_nearer_instance(&mut self, lease_free_for: Duration) -> bool {
+        if lease_free_for >= HEAD_START_OF_NEARER_INSTANCES {
+            self.nearer = None;
+        }
+        self.has_given_way()
     }
 
     /// Returns `None` until there are enough round trips to compare.
-    fn recent_round_trips(&self) -> Option<impl Iterator<Item = Duration>> {
-        (self.round_trips.len() == RECENT_ROUND_TRIPS).then(|| self.round_trips.iter().copied())
+    fn recent_round_trips(&self) -> Option<impl Iterator<Item = &RoundTrip>> {
+        (self.round_trips.len() == RECENT_ROUND_TRIPS).then(|| self.round_trips.iter())
     }
 }
 
@@ -66,10 +77,17 @@ fn is_far(own: Duration, other: Duration) -> bool {
 mod tests {
     use super::*;
 
+    fn exactly(time: Duration) -> RoundTrip {
+        RoundTrip {
+            at_least: time,
+            at_most: time,
+        }
+    }
+
     fn after(millis: &[u64]) -> Distance {
         let mut distance = Distance::default();
         for millis in millis {
-            distance.note_round_trip(Duration::from_millis(*millis));
+            distance.note_round_trip(exactly(Duration::from_millis(*millis)));
         }
         distance
     }
@@ -84,7 +102,7 @@ mod tests {
             // One of the two has only just started.
             (&[100; 3], &[1; 4], false),
             (&[100; 4], &[1; 3], false),
-            // The writer is overloaded.
+            // The writer's link is slow only now and then.
             (&[100, 1, 100, 100], &[1; 4], false),
             // The database slows down for both, or recovers, and one of them notices first.
             (&[100; 4], &[1, 1, 1, 100], false),
@@ -99,14 +117,30 @@ mod tests {
     }
 
     #[test]
-    fn giving_way_is_reported_once_and_ends_when_the_link_recovers() {
+    fn an_overloaded_instance_neither_gives_way_nor_seems_near() {
+        let (near, far) = (Duration::from_millis(1), Duration::from_millis(100));
+        let mut distance = Distance::default();
+        for _ in 0..RECENT_ROUND_TRIPS {
+            distance.note_round_trip(RoundTrip {
+                at_least: near,
+                at_most: far,
+            });
+        }
+        assert_eq!(distance.give_way_if_further_than(near), None);
+        assert_eq!(distance.worst_round_trip(), Some(far));
+    }
+
+    #[test]
+    fn giving_way_is_reported_once_and_lasts_until_the_head_start_ends_or_the_link_recovers() {
         let (near, far) = (Duration::from_millis(1), Duration::from_millis(100));
         let mut distance = after(&[100; 4]);
         assert_eq!(distance.give_way_if_further_than(near), Some(far));
-        distance.note_round_trip(far);
+        distance.note_round_trip(exactly(far));
         assert_eq!(distance.give_way_if_further_than(near), None);
-        assert!(distance.has_given_way());
-        distance.note_round_trip(near);
-        assert!(!distance.has_given_way());
+        assert!(distance.waits_for_nearer_instance(Duration::from_secs(9)));
+        assert!(!distance.waits_for_nearer_instance(Duration::from_secs(10)));
+        assert_eq!(distance.give_way_if_further_than(near), Some(far));
+        distance.note_round_trip(exactly(near));
+        assert!(!distance.waits_for_nearer_instance(Duration::ZERO));
     }
 }

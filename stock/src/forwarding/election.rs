@@ -12,6 +12,7 @@
 //! database, and when the shop number changes.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use metrics::gauge;
@@ -39,9 +40,6 @@ const WRITER_IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// different numbers would elect two writers.
 const SHOP_NUMBER_TTL: Duration = Duration::from_secs(2);
 
-/// How long an instance that has given way waits for a nearer one to take a free lease.
-const HEAD_START_OF_NEARER_INSTANCES: Duration = Duration::from_secs(10);
-
 /// The writer, as this instance knows it.
 #[derive(Debug, Clone)]
 pub(super) enum Writer {
@@ -57,6 +55,8 @@ pub(super) struct Election {
     writer: RwLock<Writer>,
     work: Notify,
     resignation: Notify,
+    /// Whether this instance was unable to commit, and has committed nothing since.
+    has_failed_to_commit: AtomicBool,
 }
 
 impl Election {
@@ -65,6 +65,7 @@ impl Election {
             writer: RwLock::new(Writer::None),
             work: Notify::new(),
             resignation: Notify::new(),
+            has_failed_to_commit: AtomicBool::new(false),
         }
     }
 
@@ -91,14 +92,22 @@ impl Election {
             Code::StoreFull,
             Code::OutcomeUnknown,
         ];
+        if matches!(result, Ok(full) if !full.replayed) {
+            self.has_failed_to_commit.store(false, Ordering::Relaxed);
+        }
         let Err(JobError::Error(error)) = result else {
             return;
         };
         let is_denied =
             matches!(error, RepositoryError::Store(error) if error.is_missing_privilege());
         if is_denied || cannot_commit.contains(&error.code()) {
+            self.has_failed_to_commit.store(true, Ordering::Relaxed);
             self.resign();
         }
+    }
+
+    pub(super) fn has_failed_to_commit(&self) -> bool {
+        self.has_failed_to_commit.load(Ordering::Relaxed)
     }
 
     /// Gives up the lease, if this instance has it.
@@ -149,7 +158,6 @@ impl Election {
     /// until the shop number changes.
     async fn act_as_writer(&self, lease: Guard, candidate: &mut Candidate) {
         let member = candidate.member.clone();
-        member.distance.lock().forget_nearer_instance();
         // NOTE: subscribe to resignations before checking for a shutdown. Otherwise a resignation
         // between the two is missed.
         let resignation = self.resignation.notified();
@@ -209,12 +217,16 @@ impl Candidate {
         let shop = self.shop_number().await?;
         let name = format!("lock:product_stock:writer:{shop}");
         let free_since = self.free_since.take().unwrap_or_else(Instant::now);
-        let leaves_lease_to_others = self.member.distance.lock().has_given_way()
-            && free_since.elapsed() < HEAD_START_OF_NEARER_INSTANCES;
+        let waits_for_nearer_instance = || {
+            self.member
+                .distance
+                .lock()
+                .waits_for_nearer_instance(free_since.elapsed())
+        };
         // Read the lock's state with `watch`, because `inspect` would wait for a node that hangs.
         match self.redlock.watch(&*name).changed().await {
             LockState::Held { owner, .. } => self.look_up_holder(&owner, shop).await,
-            LockState::Free if leaves_lease_to_others => {
+            LockState::Free if waits_for_nearer_instance() => {
                 self.free_since = Some(free_since);
                 Ok(ElectionResult::Undecided)
             }

@@ -57,14 +57,6 @@ impl Member {
         self.is_leaving.load(Ordering::Relaxed)
     }
 
-    /// The round trip to the database that goes with forwarded requests. An instance that is
-    /// shutting down names none, because it could not take over as the writer.
-    pub(super) fn round_trip_micros(&self) -> Option<u64> {
-        let round_trip = self.distance.lock().worst_round_trip();
-        let round_trip = round_trip.filter(|_| !self.is_leaving())?;
-        u64::try_from(round_trip.as_micros()).ok()
-    }
-
     /// Wakes the registration task, so that it renews this instance's row immediately.
     pub(super) fn register_again_now(&self) {
         self.renewal.notify_one();

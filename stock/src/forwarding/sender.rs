@@ -86,7 +86,7 @@ impl Sender {
             fence,
             millis: u64::try_from(wait.as_millis()).unwrap_or_default(),
             request: WireRequest::of(&job.request),
-            round_trip_micros: self.member.round_trip_micros(),
+            round_trip_micros: self.round_trip_micros(),
         };
         job.waits.begin(Wait::Writer);
         let result = match writer.send(forwarded, job.estimated_changes()).await {
@@ -106,6 +106,16 @@ impl Sender {
         }
         self.fence.mark_in_doubt(fence);
         Some(Box::pin(self.resolve_in_doubt(job)).await)
+    }
+
+    /// The round trip to the database that goes with forwarded requests. An instance that could not
+    /// take over as the writer names none.
+    fn round_trip_micros(&self) -> Option<u64> {
+        if self.member.is_leaving() || self.election.has_failed_to_commit() {
+            return None;
+        }
+        let round_trip = self.member.distance.lock().worst_round_trip()?;
+        u64::try_from(round_trip.as_micros()).ok()
     }
 
     /// Finds out the result of a job that the writer may have applied. Once the fence is raised,

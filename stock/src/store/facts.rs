@@ -10,10 +10,11 @@
 //! lock on the fence. Only a failed check keeps the row locked, until the writer closes the
 //! connection or the server ends its session.
 
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
+use super::round_trip::RoundTrip;
 use super::{DatabaseUrl, Store, StoreError, Transaction};
 use crate::domain::operation::MAX_INTEGER;
 
@@ -86,11 +87,11 @@ impl Store {
     /// Returns a random number that distinguishes this database from those of other shops. The
     /// first call generates it. Also returns the round trip of the read, without the wait for a
     /// connection.
-    pub(crate) async fn get_or_create_shop_number(&self) -> Result<(u64, Duration), StoreError> {
+    pub(crate) async fn get_or_create_shop_number(&self) -> Result<(u64, RoundTrip), StoreError> {
         let mut session = self.reads.acquire_session().await?;
-        let sent = Instant::now();
-        let found = session.fetch_all(select_fact(SHOP_NUMBER_FACT)).await?;
-        let round_trip = sent.elapsed();
+        let read = session.fetch_all(select_fact(SHOP_NUMBER_FACT));
+        let (found, round_trip) = RoundTrip::of(read).await;
+        let found = found?;
         session.return_to_pool();
         if let Some(row) = found.first() {
             return Ok((parse_number(row)?, round_trip));

@@ -12,8 +12,8 @@ const HANDING_OVER: &str = "handing over the writer's role";
 
 const IS_WRITER: &str = "stock_is_writer";
 
-/// A round trip of 200 ms, which is still far on a busy machine.
-const FAR: Mode = Mode::Delay(Duration::from_millis(100));
+/// A round trip of 100 ms.
+const FAR: Mode = Mode::Delay(Duration::from_millis(50));
 
 /// An instance, and its link to the database.
 struct Linked {
@@ -101,15 +101,42 @@ async fn a_writer_far_from_the_database_hands_over_once_and_returns_only_if_no_o
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_writer_stays_while_the_database_becomes_slow_for_all_instances() {
+async fn the_writer_stays_while_the_database_slows_down_and_recovers_for_all_instances() {
     let shop = Shop::open().await;
     let (instances, buyers) = sale(&shop).await;
-    for instance in &instances {
-        instance.link.set(FAR);
+    for mode in [Mode::Forward, FAR, Mode::Forward] {
+        instances
+            .iter()
+            .for_each(|instance| instance.link.set(mode));
+        // Two buyers, for longer than a hand-over takes.
+        sell_for(&buyers, 2 * 11).await;
+        assert!(instances[0].is_writer().await);
     }
-    // Two buyers, for longer than a hand-over takes.
-    sell_for(&buyers, 2 * 13).await;
-    assert!(instances[0].is_writer().await);
     assert_eq!(instances.each_ref().map(Linked::hand_overs), [0, 0]);
     sold(buyers).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_far_writer_does_not_hand_over_to_an_instance_that_cannot_commit() {
+    let shop = Shop::on_own_server().await;
+    let far = Linked::start(&shop).await;
+    far.link.set(FAR);
+    far.instance.client.make(1, 1_000_000).await;
+    let mut buyers = Buyers::default();
+    far.sell_to(&mut buyers);
+    eventually(async || far.is_writer().await).await;
+    let run = async |sql: &str| shop.database.query(sql).await.unwrap();
+    run("CREATE USER clerk").await;
+    for table in run("SHOW TABLES").await.into_iter().flatten().flatten() {
+        run(&format!("GRANT ALL ON {table} TO clerk")).await;
+    }
+    let database = shop.database.url().replace("root@", "clerk@");
+    let near = shop
+        .instance(&[("DATABASE_URL", &database), ("STOCK_MIGRATE", "off")])
+        .await;
+    run("REVOKE INSERT ON product_stock_logs FROM clerk").await;
+    buyers.add(Buyer::Steady, &near.client, |_| Wish::Single(1));
+    eventually(async || far.figure(RECEIVED).await > 0.0).await;
+    sell_for(&buyers, 2 * 11).await;
+    assert_eq!(far.hand_overs(), 0);
 }

@@ -30,13 +30,14 @@ use self::batches::{BatchReader, ResolvedRow};
 use self::delivery::BookedUnits;
 pub(crate) use self::plan::RowOutcome;
 use self::repeats::{RowRelation, contradiction_problem, unsummable_problem};
+use self::subtotals::SUBTOTAL_ERROR;
 pub(crate) use self::survey::FirstPassFindings;
 use super::error::{RowProblem, WarningTopic};
 use super::read::columns::ColumnRole;
 use super::read::file::StockFile;
 use super::read::options::Absent;
 use super::read::rows::RowEntry;
-use super::read::sums::{TOTALS_ROW_ERROR, TOTALS_ROW_WARNING};
+use super::read::sums::TOTALS_ROW_WARNING;
 use crate::domain::operation::StockKey;
 use crate::domain::request::MAX_CHANGES;
 use crate::inventory::{Error, Inventory};
@@ -176,9 +177,10 @@ impl<'a> Import<'a> {
                 Err(unsummable_problem(&resolved.row, line, columns))
             }
             Some(RowRelation::Subtotal) => {
+                let role = resolved.row.name.identifying_role();
                 Err(resolved
                     .row
-                    .problem_in_column(columns, ColumnRole::Quantity, TOTALS_ROW_ERROR))
+                    .problem_in_column(columns, role, SUBTOTAL_ERROR))
             }
             Some(RowRelation::Total(units)) => units.overwrite_units_of(&mut resolved.row, columns),
             None => Ok(()),
@@ -187,7 +189,7 @@ impl<'a> Import<'a> {
             return Ok(RowOutcome::Invalid(problem));
         }
         if let Some(units) = self.survey.repeats.held_back.get(&entry.line) {
-            resolved.row.held_back = *units;
+            resolved.row.held_back.clone_from(units);
         }
         if let Some(delivery) = &self.file.options.add {
             return Ok(booked.decide(resolved, delivery, columns));
@@ -208,8 +210,9 @@ impl<'a> Import<'a> {
     fn doubtful_row_warning(&self, entry: &RowEntry<ResolvedRow>) -> Option<RowProblem> {
         let (row, columns) = (&entry.valid_row()?.row, self.file.columns());
         let is_doubtful = self.survey.repeats.doubtful.contains(&entry.line);
-        is_doubtful
-            .then(|| row.problem_in_column(columns, ColumnRole::Quantity, TOTALS_ROW_WARNING))
+        is_doubtful.then(|| {
+            row.problem_in_column(columns, row.name.identifying_role(), TOTALS_ROW_WARNING)
+        })
     }
 
     /// Warns about a row that is treated as a duplicate but may list additional units, for example

@@ -184,8 +184,8 @@ impl<'a> Screen<'a> {
         for warehouse in &survey.stock.unlisted_warehouses {
             if may_be_about_any || expected.contains(warehouse) {
                 self.warn(format_args!(
-                    "the file has no row for warehouse {warehouse} and may be cut off, so --absent \
-                     zero leaves that warehouse's units on sale. If it is empty, list one of its \
+                    "the file has no readable row for warehouse {warehouse} and may be cut off, so \
+                     --absent zero leaves that warehouse's units on sale. If it is empty, list one of its \
                      items with 0"
                 ));
             }

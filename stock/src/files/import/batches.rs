@@ -283,7 +283,8 @@ fn check_product_and_open_orders(
 ) -> Result<(), RowProblem> {
     let columns = file.columns();
     let regroups = file.options.regroup;
-    match (record, row.product_id, row.held_back.committed) {
+    let committed = row.held_back.iter().find_map(|units| units.committed);
+    match (record, row.product_id, committed) {
         (Some(record), Some(product_id), _) if product_id != record.product_id && !regroups => {
             let cause = format!("the record belongs to product {}", record.product_id);
             let cause = match file.options.add {

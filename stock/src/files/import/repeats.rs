@@ -7,7 +7,7 @@ use std::ops::Add;
 
 use super::batches::ResolvedRow;
 use super::claims::{LineClaim, LineClaims};
-use super::subtotals::{self, Part, PartKind};
+use super::subtotals::{Part, PartKind, RecordParts};
 use crate::domain::operation::Quantity;
 use crate::domain::sku::Sku;
 use crate::files::error::RowProblem;
@@ -39,15 +39,20 @@ pub(super) struct Repeats {
     /// The rows that are counted although they may be subtotals.
     pub(super) doubtful: HashSet<u64>,
     /// The units that a row holds back, together with those of the rows that it represents.
-    pub(super) held_back: HashMap<u64, HeldBackUnits>,
+    pub(super) held_back: HashMap<u64, Vec<HeldBackUnits>>,
 }
 
 impl Repeats {
     /// Removes a record's subtotals from its rows, and returns the rest.
-    fn set_subtotals_aside(&mut self, parts: &[LineClaim<Part>]) -> Vec<LineClaim<Part>> {
-        let kinds = subtotals::classify(&Vec::from_iter(parts.iter().map(|part| part.detail)));
+    fn set_subtotals_aside(
+        &mut self,
+        parts: &[LineClaim<Part>],
+        file_has_subtotals: bool,
+    ) -> Vec<LineClaim<Part>> {
+        let record = RecordParts::new(parts);
         let mut counted = Vec::new();
-        for (part, kind) in parts.iter().zip(kinds) {
+        for part in parts {
+            let kind = record.kind_of(&part.detail, file_has_subtotals);
             if kind == PartKind::Subtotal {
                 self.relations.insert(part.line, RowRelation::Subtotal);
             } else {
@@ -74,20 +79,18 @@ impl Repeats {
             relations.extend(parts.iter().map(|part| (part.line, relation)));
         }
         relations.extend(find_contradictions(parts, ColumnRole::ProductId));
-        self.move_held_back_units_to_first_row(parts, u64::saturating_add);
+        self.move_held_back_units_to_first_row(parts);
     }
 
-    fn move_held_back_units_to_first_row<T>(
-        &mut self,
-        rows: &[LineClaim<T>],
-        combine: fn(u64, u64) -> u64,
-    ) {
-        let units = rows
-            .iter()
-            .filter_map(|row| self.held_back.remove(&row.line));
-        let combined = units.reduce(|first, second| first.combine(second, combine));
-        self.held_back
-            .extend(combined.map(|units| (rows[0].line, units)));
+    fn move_held_back_units_to_first_row<T>(&mut self, rows: &[LineClaim<T>]) {
+        for row in &rows[1..] {
+            if let Some(units) = self.held_back.remove(&row.line) {
+                self.held_back
+                    .entry(rows[0].line)
+                    .or_default()
+                    .extend(units);
+            }
+        }
     }
 }
 
@@ -154,7 +157,7 @@ pub(super) struct RepeatFinder {
     /// Empty unless the rows are added up.
     parts: LineClaims<Part>,
     /// By line number, for the rows that hold back any units.
-    held_back: HashMap<u64, HeldBackUnits>,
+    held_back: HashMap<u64, Vec<HeldBackUnits>>,
     variants_of_new_skus: LineClaims,
     new_skus_of_variants: LineClaims,
     /// Empty unless the import regroups.
@@ -183,8 +186,8 @@ impl RepeatFinder {
         }
         let record = (variant, row.name.warehouse_id);
         let names = (row.product_id, new_sku);
-        if row.held_back != HeldBackUnits::default() {
-            self.held_back.insert(row.line, row.held_back);
+        if !row.held_back.is_empty() {
+            self.held_back.insert(row.line, row.held_back.clone());
         }
         if file.options.sums_repeated_rows() {
             let (units, hints) = (row.signed, row.subtotal_hints);
@@ -236,10 +239,14 @@ impl RepeatFinder {
             repeats
                 .relations
                 .extend(find_contradictions(claims, ColumnRole::Quantity));
-            repeats.move_held_back_units_to_first_row(claims, u64::max);
+            repeats.move_held_back_units_to_first_row(claims);
         }
+        let has_subtotals = self
+            .parts
+            .by_subject()
+            .any(|parts| RecordParts::new(parts).have_subtotal());
         for parts in self.parts.by_subject().filter(|parts| parts.len() > 1) {
-            let counted = repeats.set_subtotals_aside(parts);
+            let counted = repeats.set_subtotals_aside(parts, has_subtotals);
             repeats.add_up(&counted, columns);
         }
         let relations = &mut repeats.relations;

@@ -1,11 +1,16 @@
 //! Finds the subtotals among the rows of one record, wherever they stand.
 //!
 //! A sum alone shows nothing, because a shelf can hold as much as all others together. Neither does
-//! a label, which may be a supplier's name. A row with both is a subtotal, and a row with weaker
-//! signs is counted with a warning.
+//! a label, which may be a supplier's name. A row with both shows that the file has subtotals. All
+//! its labelled rows then count as such, even where a recount has changed the sum.
 
+use super::claims::LineClaim;
 use crate::files::read::rows::SignedUnits;
 use crate::files::read::sums::SubtotalHints;
+
+pub(super) const SUBTOTAL_ERROR: &str = "the row has a label like `Total`, and looks like a totals \
+    row for this item; delete it, or skip it with --skip-invalid. If the label is really a name, \
+    put an apostrophe before it";
 
 /// What one row contributes to the sum of its record.
 #[derive(Debug, Clone, Copy, Default)]
@@ -18,58 +23,60 @@ pub(super) struct Part {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PartKind {
     Counted,
+    /// The row is counted, with a warning.
     Doubtful,
     Subtotal,
 }
 
-/// Returns the kind of each of a record's rows. At least one of them is counted.
-pub(super) fn classify(parts: &[Part]) -> Vec<PartKind> {
-    let labelled = Suspects::with_more(parts, |hints| hints.labels);
-    let worded = Suspects::with_more(parts, |hints| hints.words);
-    let emptier = Suspects::with_more(parts, |hints| hints.empty_cells);
-    let kind = |part: &Part| {
-        let is_labelled = labelled.include(part);
-        let may_be_sum = (worded.include(part) && worded.sum_up_the_rest)
-            || (emptier.include(part) && emptier.sum_up_the_rest && emptier.other_rows > 1);
-        if is_labelled && labelled.sum_up_the_rest {
+/// The rows of one record, added up.
+pub(super) struct RecordParts<'a> {
+    parts: &'a [LineClaim<Part>],
+    /// The hints that all rows share, and that therefore show nothing.
+    fewest: SubtotalHints,
+    units: i128,
+}
+
+impl<'a> RecordParts<'a> {
+    pub(super) fn new(parts: &'a [LineClaim<Part>]) -> Self {
+        let hints = || parts.iter().map(|part| part.detail.hints);
+        let fewest = SubtotalHints {
+            labels: hints().map(|hints| hints.labels).min().unwrap_or(0),
+            empty_cells: hints().map(|hints| hints.empty_cells).min().unwrap_or(0),
+        };
+        let units = parts.iter().map(|part| part.detail.signed_units()).sum();
+        Self {
+            parts,
+            fewest,
+            units,
+        }
+    }
+
+    /// Whether a labelled row has the sum of the unlabelled ones, or all labelled rows together do.
+    pub(super) fn have_subtotal(&self) -> bool {
+        let parts = self.parts.iter().map(|part| &part.detail);
+        let mut labelled = parts
+            .filter(|part| self.is_labelled(part))
+            .map(Part::signed_units);
+        let together: i128 = labelled.clone().sum();
+        let rest = self.units - together;
+        rest != 0 && (together == rest || labelled.any(|units| units == rest))
+    }
+
+    /// At least one of a record's rows is no subtotal.
+    pub(super) fn kind_of(&self, part: &Part, file_has_subtotals: bool) -> PartKind {
+        let is_unlabelled_sum = part.hints.empty_cells > self.fewest.empty_cells
+            && 2 * part.signed_units() == self.units;
+        if self.is_labelled(part) && file_has_subtotals {
             PartKind::Subtotal
-        } else if (is_labelled || may_be_sum) && part.signed_units() != 0 {
+        } else if (self.is_labelled(part) || is_unlabelled_sum) && part.signed_units() != 0 {
             PartKind::Doubtful
         } else {
             PartKind::Counted
         }
-    };
-    parts.iter().map(kind).collect()
-}
-
-/// The rows that have more hints of one kind than another row of the record.
-struct Suspects {
-    count_hints: fn(SubtotalHints) -> u8,
-    fewest_hints: u8,
-    /// Whether one of them has as many units as the other rows, or all of them together do.
-    sum_up_the_rest: bool,
-    other_rows: usize,
-}
-
-impl Suspects {
-    fn with_more(parts: &[Part], count_hints: fn(SubtotalHints) -> u8) -> Self {
-        let hints = |part: &Part| count_hints(part.hints);
-        let fewest_hints = parts.iter().map(hints).min().unwrap_or_default();
-        let others = || parts.iter().filter(|part| hints(part) == fewest_hints);
-        let rest: i128 = others().map(Part::signed_units).sum();
-        let suspects = parts.iter().filter(|part| hints(part) > fewest_hints);
-        let mut units = suspects.map(Part::signed_units);
-        Self {
-            count_hints,
-            fewest_hints,
-            sum_up_the_rest: units.clone().sum::<i128>() == rest
-                || units.any(|units| units == rest),
-            other_rows: others().count(),
-        }
     }
 
-    fn include(&self, part: &Part) -> bool {
-        (self.count_hints)(part.hints) > self.fewest_hints
+    fn is_labelled(&self, part: &Part) -> bool {
+        part.hints.labels > self.fewest.labels
     }
 }
 

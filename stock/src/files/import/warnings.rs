@@ -39,7 +39,7 @@ pub(super) async fn for_rows(
         warnings.extend(shortage_warning(plan, columns));
         let is_count = plan.row.quantity.is_some() && plan.adds.is_none();
         if plan.creates_record() || is_count {
-            warnings.extend(units_not_for_sale_warning(plan, columns));
+            warnings.extend(units_not_for_sale_warnings(plan, file));
             warnings.extend(orders_subtracted_twice_warning(plan, columns));
             warnings.extend(restores_shipped_units_warning(plan, columns, &last_actions));
         }
@@ -130,20 +130,27 @@ fn lookalike_name_warning(
     Some(warning.with_topic(WarningTopic::CreatedByCount))
 }
 
-/// Warns if the quantity includes units that the other system holds back from sale.
-fn units_not_for_sale_warning(plan: &RowPlan, columns: &Columns) -> Option<RowProblem> {
+/// Warns about each row whose quantity includes units that the other system holds back from sale.
+fn units_not_for_sale_warnings(plan: &RowPlan, file: &StockFile) -> Vec<RowProblem> {
+    let (rows, columns) = (&plan.row.held_back, file.columns());
+    let committed = rows.iter().filter_map(|row| Some(row.committed?.units));
+    let committed = if file.options.sums_repeated_rows() {
+        committed.reduce(u64::saturating_add)
+    } else {
+        committed.max()
+    };
     let held = plan.record.map_or(0, units_in_open_orders);
-    let is_foreign = |committed: &ColumnUnits| committed.units > held && !columns.is_export();
-    let HeldBackUnits {
-        committed,
-        unavailable,
-    } = plan.row.held_back;
-    let cell = unavailable.or(committed.filter(is_foreign))?;
-    let mut cause = "the quantity includes these units, so they will be for sale".to_owned();
-    if let Some(advice) = columns.advice_for_available_units() {
-        cause = format!("{cause}; {advice}");
-    }
-    Some(columns.cell_problem(cell.line, Some(cell.position), cell.units, cause))
+    let has_foreign_orders = committed > Some(held) && !columns.is_export();
+    let warning = |row: &HeldBackUnits| {
+        let foreign = row.committed.filter(|_| has_foreign_orders);
+        let ColumnUnits { position, units } = row.unavailable.or(foreign)?;
+        let mut cause = "the quantity includes these units, so they will be for sale".to_owned();
+        if let Some(advice) = columns.advice_for_available_units() {
+            cause = format!("{cause}; {advice}");
+        }
+        Some(columns.cell_problem(row.line, Some(position), units, cause))
+    };
+    rows.iter().filter_map(warning).collect()
 }
 
 fn orders_subtracted_twice_warning(plan: &RowPlan, columns: &Columns) -> Option<RowProblem> {

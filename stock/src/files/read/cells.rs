@@ -134,7 +134,7 @@ impl<'a> RowCells<'a> {
     pub(super) fn unnumbered_warehouse(&self) -> Option<&str> {
         let text = self.text(self.position(ColumnRole::Warehouse));
         let is_unnumbered = self.check_cells_match_columns().is_ok() && self.is_unnumbered(text);
-        (is_unnumbered && !sums::is_totals_label(text)).then_some(text)
+        is_unnumbered.then_some(text)
     }
 
     /// Whether a row without a readable name may be meant for a record.
@@ -237,14 +237,7 @@ impl<'a> RowCells<'a> {
             quantity: quantity?,
             expected: expected?,
             signed: self.signed_units(),
-            held_back: HeldBackUnits {
-                committed: self.open_order_units_in_quantity()?,
-                // Treat an unreadable number of unavailable (damaged or held back) units as absent.
-                // That number is used only for a warning, so it must not make the row invalid.
-                unavailable: self
-                    .first_nonzero_column(self.columns.unavailable())
-                    .unwrap_or(None),
-            },
+            held_back: Vec::from_iter(self.held_back_units()?),
             subtotal_hints: if self.file.options.sums_repeated_rows() {
                 SubtotalHints::of(&self.cells)
             } else {
@@ -324,8 +317,13 @@ impl<'a> RowCells<'a> {
             return Ok(id);
         }
         if position.is_some() && text.is_empty() {
-            let cause =
-                "no warehouse; fill it in, or set a default for such rows, as in --warehouse 0";
+            let cause = "no warehouse; fill it in, even if the row above has the same one. If all \
+                such rows are in one warehouse, set a default, as in --warehouse 0";
+            return Err(self.cell_problem(position, cause));
+        }
+        if self.is_unnumbered(text) && sums::is_subtotal_label(text) {
+            let cause = "the row looks like a totals row; delete it. If this is really a warehouse, \
+                give it a number with --warehouse NAME=NUMBER";
             return Err(self.cell_problem(position, cause));
         }
         if self.is_unnumbered(text) {
@@ -416,6 +414,21 @@ impl<'a> RowCells<'a> {
         })
     }
 
+    /// Returns `None` if the row holds back no units.
+    fn held_back_units(&self) -> Result<Option<HeldBackUnits>, RowProblem> {
+        let committed = self.open_order_units_in_quantity()?;
+        // Treat an unreadable number of unavailable (damaged or held back) units as absent. That
+        // number is used only for a warning, so it must not make the row invalid.
+        let unavailable = self
+            .first_nonzero_column(self.columns.unavailable())
+            .unwrap_or(None);
+        Ok(committed.or(unavailable).map(|_| HeldBackUnits {
+            line: self.line,
+            committed,
+            unavailable,
+        }))
+    }
+
     /// The units of open orders that the quantity includes.
     fn open_order_units_in_quantity(&self) -> Result<Option<ColumnUnits>, RowProblem> {
         let units = self.first_nonzero_column(self.columns.open_order_positions())?;
@@ -443,11 +456,7 @@ impl<'a> RowCells<'a> {
     fn first_nonzero_column(&self, positions: &[usize]) -> Result<Option<ColumnUnits>, RowProblem> {
         for &position in positions {
             if let Some(units @ 1..) = self.parse_quantity_at(Some(position))?.map(Quantity::get) {
-                return Ok(Some(ColumnUnits {
-                    line: self.line,
-                    position,
-                    units,
-                }));
+                return Ok(Some(ColumnUnits { position, units }));
             }
         }
         Ok(None)

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::cells::RowCells;
 use super::file::StockFile;
 use super::rows::{Row, RowEntry};
-use super::sums::RowsAbove;
+use super::sums::{RowsAbove, is_subtotal_label};
 use super::table::TextRowReader;
 use crate::domain::operation::Id;
 use crate::files::error::FileError;
@@ -76,7 +76,8 @@ impl ReadSummary {
             let name = warehouse.to_lowercase();
             let is_same = |known: &String| known.to_lowercase() == name;
             let has_room = self.unnumbered.len() < MAX_UNMAPPED_WAREHOUSE_NAMES;
-            if entry.content.is_err() && has_room && !self.unnumbered.iter().any(is_same) {
+            let needs_number = entry.content.is_err() && !is_subtotal_label(warehouse);
+            if needs_number && has_room && !self.unnumbered.iter().any(is_same) {
                 self.unnumbered.push(warehouse.to_owned());
             }
         } else if cells.may_name_a_record() {

@@ -69,14 +69,16 @@ pub(crate) struct Row {
     pub(crate) expected: Option<Quantity>,
     /// `None` if a negative number cannot be read exactly, as with `-2.5`.
     pub(crate) signed: Option<SignedUnits>,
-    pub(crate) held_back: HeldBackUnits,
+    /// One entry for each row that this one represents and that holds back any units.
+    pub(crate) held_back: Vec<HeldBackUnits>,
     /// All zero unless rows are added up.
     pub(crate) subtotal_hints: SubtotalHints,
 }
 
 /// The parts of a row's quantity that the other system does not sell.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct HeldBackUnits {
+    pub(crate) line: u64,
     /// The first column that shows that part of the quantity is in open orders.
     pub(crate) committed: Option<ColumnUnits>,
     /// The first column that shows that part of the quantity is not for sale.
@@ -90,10 +92,9 @@ pub(crate) struct SignedUnits {
     pub(crate) expected: Option<i64>,
 }
 
-/// A part of a row's quantity, and the line and column that list it.
+/// A part of a row's quantity, and the position of the column that lists it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ColumnUnits {
-    pub(crate) line: u64,
     pub(crate) position: usize,
     pub(crate) units: u64,
 }
@@ -121,23 +122,6 @@ impl Row {
         };
         let value = value.unwrap_or_default();
         columns.cell_problem(self.line, columns.position(role), value, cause)
-    }
-}
-
-impl HeldBackUnits {
-    /// Combines the units of two rows for one record, keeping the first cell that has any.
-    pub(crate) fn combine(self, other: Self, combine: fn(u64, u64) -> u64) -> Self {
-        let both = |first: Option<ColumnUnits>, second: Option<ColumnUnits>| {
-            let cells = first.into_iter().chain(second);
-            cells.reduce(|first, second| ColumnUnits {
-                units: combine(first.units, second.units),
-                ..first
-            })
-        };
-        Self {
-            committed: both(self.committed, other.committed),
-            unavailable: both(self.unavailable, other.unavailable),
-        }
     }
 }
 

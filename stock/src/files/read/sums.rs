@@ -3,8 +3,8 @@
 
 use crate::domain::operation::Quantity;
 
-pub(crate) const TOTALS_ROW_ERROR: &str = "the row looks like a totals row; delete it, or skip it \
-    with --skip-invalid. If its label is really a SKU or a name, put an apostrophe before it";
+pub(super) const TOTALS_ROW_ERROR: &str = "the row looks like a totals row; delete it, or skip it \
+    with --skip-invalid. If its label is really a SKU, put an apostrophe before it";
 
 pub(crate) const TOTALS_ROW_WARNING: &str =
     "the row may be a totals row, whose units would count twice; if so, delete it";
@@ -38,6 +38,14 @@ const TOTAL_WORDS: [&str; 13] = [
     "总计",
 ];
 
+/// Words that label a subtotal. Unlike [`TOTAL_WORDS`], they count only as whole words.
+#[rustfmt::skip]
+const SUBTOTAL_WORDS: [&str; 27] = [
+    "total", "totals", "subtotal", "sum", "summe", "zwischensumme", "teilsumme", "gesamtsumme",
+    "gesamt", "ergebnis", "teilergebnis", "gesamtergebnis", "somme", "suma", "totale",
+    "subtotale", "totaal", "subtotaal", "razem", "celkem", "toplam", "итого", "合計", "小計", "合计", "小计", "总计",
+];
+
 /// What the rows above show about the next one.
 #[derive(Debug, Default)]
 pub(super) struct RowsAbove {
@@ -45,6 +53,8 @@ pub(super) struct RowsAbove {
     all: RunningTotal,
     /// The rows since the last totals row.
     group: RunningTotal,
+    /// The last rows, as long as they have the same `name`.
+    item: RunningTotal,
     /// The SKU or else the id in the previous row. Empty if it has neither, or is a totals row.
     pub(super) name: String,
 }
@@ -58,9 +68,14 @@ struct RunningTotal {
 
 impl RowsAbove {
     pub(super) fn add_row(&mut self, name: String, quantity: Option<Quantity>) {
-        self.name = name;
+        if name.is_empty() && quantity.is_none() {
+            return;
+        }
+        if name != self.name {
+            (self.name, self.item) = (name, RunningTotal::default());
+        }
         if let Some(units @ 1..) = quantity.map(Quantity::get) {
-            for total in [&mut self.all, &mut self.group] {
+            for total in [&mut self.all, &mut self.group, &mut self.item] {
                 total.units = total.units.saturating_add(units);
                 total.rows += 1;
             }
@@ -72,25 +87,20 @@ impl RowsAbove {
         self.group = RunningTotal::default();
     }
 
-    /// Whether a row whose SKU cell has this text may be their total: `C Total` below `C`, or a
-    /// word like `Total` next to their sum.
-    pub(super) fn may_be_summed_up_by(&self, sku: &str, quantity: Option<Quantity>) -> bool {
-        let (label_after, label_before) =
-            (sku.strip_prefix(&self.name), sku.strip_suffix(&self.name));
-        let is_label = |rest: &str| {
-            let word = rest.trim().to_lowercase();
-            rest.contains(' ') && (is_totals_label(&word) || TOTAL_WORDS.contains(&&*word))
-        };
-        label_after.into_iter().chain(label_before).any(is_label)
-            || (self.add_up_to(quantity) && has_total_word(sku))
+    /// Whether this quantity is the sum of all rows, or of those since the last totals row.
+    pub(super) fn add_up_to(&self, quantity: Option<Quantity>) -> bool {
+        self.all.is_sum_of_several_rows(quantity) || self.group.is_sum_of_several_rows(quantity)
     }
 
-    /// Whether this quantity is the sum of at least two rows.
-    fn add_up_to(&self, quantity: Option<Quantity>) -> bool {
-        let is_it = |total: &RunningTotal| {
-            total.rows > 1 && quantity.map(Quantity::get) == Some(total.units)
-        };
-        [self.all, self.group].iter().any(is_it)
+    /// Whether this quantity is the sum of the item's rows directly above.
+    pub(super) fn item_adds_up_to(&self, name: &str, quantity: Option<Quantity>) -> bool {
+        name == self.name && self.item.is_sum_of_several_rows(quantity)
+    }
+}
+
+impl RunningTotal {
+    fn is_sum_of_several_rows(self, quantity: Option<Quantity>) -> bool {
+        self.rows > 1 && quantity.map(Quantity::get) == Some(self.units)
     }
 }
 
@@ -98,10 +108,7 @@ impl RowsAbove {
 /// those of the record's other rows, because a brand may be called `Total`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct SubtotalHints {
-    /// Cells like `Total`.
     pub(crate) labels: u8,
-    /// Cells like `Total`, `Zwischensumme` and `Somerset`.
-    pub(crate) words: u8,
     pub(crate) empty_cells: u8,
 }
 
@@ -112,11 +119,21 @@ impl SubtotalHints {
             u8::try_from(hints.count()).unwrap_or(u8::MAX)
         };
         Self {
-            labels: count(is_totals_label),
-            words: count(has_total_word),
+            labels: count(is_subtotal_label),
             empty_cells: count(str::is_empty),
         }
     }
+}
+
+/// Whether a cell starts or ends with one of the [`SUBTOTAL_WORDS`], as `Sous-total` and `Summe
+/// Berlin` do. An apostrophe marks the cell as a name.
+pub(super) fn is_subtotal_label(cell: &str) -> bool {
+    let mut words = cell
+        .split(|c: char| !c.is_alphabetic())
+        .filter(|word| !word.is_empty());
+    let is_label = |word: &str| SUBTOTAL_WORDS.contains(&&*word.to_lowercase());
+    let mut ends = words.next().into_iter().chain(words.next_back());
+    !cell.starts_with('\'') && ends.any(is_label)
 }
 
 /// Whether a cell is a label like `Total`, which a totals row has instead of a SKU.

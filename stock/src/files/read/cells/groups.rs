@@ -14,8 +14,7 @@ impl RowCells<'_> {
 
     pub(super) fn is_totals_row(&self) -> bool {
         let is_labelled = |role| sums::is_totals_label(self.text(self.position(role)));
-        let sums_warehouses = is_labelled(ColumnRole::Warehouse) && self.warehouse().is_err();
-        if is_labelled(ColumnRole::Sku) || is_labelled(ColumnRole::VariantId) || sums_warehouses {
+        if is_labelled(ColumnRole::Sku) || is_labelled(ColumnRole::VariantId) {
             return true;
         }
         if self.has_sku_or_variant_id() && self.check_cells_match_columns().is_ok() {
@@ -24,27 +23,27 @@ impl RowCells<'_> {
         sums::is_unnamed_totals_row(&self.cells, self.readable_quantity(), self.above)
     }
 
-    /// Warns about a row that may sum up the rows above, or an item's warehouses.
+    /// Warns about a row that may sum up other rows: one with a label like `MUG Total` instead of a
+    /// SKU, or one that leaves out the warehouse and may cover all of them.
     pub(super) fn totals_row_warning(&self) -> Option<RowProblem> {
-        let (sku, warehouse) = (
-            self.position(ColumnRole::Sku),
-            self.position(ColumnRole::Warehouse),
+        let (sku, quantity) = (
+            self.text(self.position(ColumnRole::Sku)),
+            self.readable_quantity(),
         );
+        let has_label = (sku.contains(' ') && sums::is_subtotal_label(sku))
+            || (self.above.add_up_to(quantity) && sums::has_total_word(sku));
         let has_id = !self.text(self.position(ColumnRole::VariantId)).is_empty();
-        let position = if !has_id
-            && self
-                .above
-                .may_be_summed_up_by(self.text(sku), self.readable_quantity())
-        {
-            sku?
-        } else if warehouse.is_some() && self.text(warehouse).is_empty() {
-            self.cells
-                .iter()
-                .position(|cell| sums::is_totals_label(cell))?
-        } else {
-            return None;
-        };
-        Some(self.cell_problem(Some(position), sums::TOTALS_ROW_WARNING))
+        let warehouse = self.position(ColumnRole::Warehouse);
+        let sums_warehouses = warehouse.is_some()
+            && self.text(warehouse).is_empty()
+            && self.has_sku_or_variant_id()
+            && (self.above.item_adds_up_to(self.sku_or_id(), quantity)
+                || self.cells.iter().any(|cell| sums::is_totals_label(cell)));
+        let position = self
+            .position(ColumnRole::Sku)
+            .or(self.position(ColumnRole::VariantId));
+        ((has_label && !has_id) || sums_warehouses)
+            .then(|| self.cell_problem(position, sums::TOTALS_ROW_WARNING))
     }
 
     /// Warns about a row without a SKU below a row with one, because reports often print a SKU only

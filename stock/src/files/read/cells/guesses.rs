@@ -1,8 +1,6 @@
 //! Guesses which variants a row without a readable name might refer to. A wrong guess only skips a
 //! record, while a missed one sets it from a part of its rows.
 
-use std::ops::RangeInclusive;
-
 use super::RowCells;
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
@@ -34,7 +32,7 @@ impl RowCells<'_> {
     }
 
     /// The parts of the row that may belong in a column. If its cells are in the wrong columns,
-    /// that is any text, but a number only near the column, because it is probably a quantity.
+    /// that is any text, but a number only where the column may have moved. Others are quantities.
     fn texts_that_may_be(&self, role: ColumnRole) -> Vec<&str> {
         let Some(column) = self.position(role) else {
             return Vec::new();
@@ -42,31 +40,29 @@ impl RowCells<'_> {
         if self.check_cells_match_columns().is_ok() {
             return vec![self.text(Some(column))];
         }
-        let near = self.positions_near(column);
         let separators = [self.file.header.delimiter, '\n', '"'];
         let mut texts = Vec::new();
         for (position, &cell) in self.cells.iter().enumerate() {
             let parts = cell.split(separators).map(str::trim).chain([cell]);
-            texts.extend(parts.filter(|part| near.contains(&position) || !is_number(part)));
+            let may_have_number = self.may_have_moved(column, position);
+            texts.extend(parts.filter(|part| may_have_number || !is_number(part)));
         }
         texts
     }
 
-    /// Where a column's number may have ended up. Each missing or stray delimiter moves it by one
-    /// cell at most, and none moves a number that starts the row. If the row may contain other
-    /// rows, the number can be anywhere.
-    fn positions_near(&self, column: usize) -> RangeInclusive<usize> {
+    /// Whether a column's number may have ended up at this position. Missing cells move it to the
+    /// left, and stray delimiters to the right, unless it starts the row.
+    fn may_have_moved(&self, column: usize, position: usize) -> bool {
         let (found, expected) = (self.cells.len(), self.named_column_count());
-        if self.quote_issue.is_some() || found >= 2 * expected {
-            0..=found
+        let may_be_in_second_row = found + 1 >= 2 * expected && position + 1 >= expected;
+        if self.quote_issue.is_some() || may_be_in_second_row {
+            true
         } else if column == 0 && is_number(self.text(Some(0))) {
-            0..=0
+            position == 0
+        } else if found < expected {
+            position <= column
         } else {
-            let (missing, stray) = (
-                expected.saturating_sub(found),
-                found.saturating_sub(expected),
-            );
-            column.saturating_sub(missing)..=column + stray
+            position >= column
         }
     }
 }

@@ -101,7 +101,10 @@ async fn absent_zero_names_a_warehouse_without_rows_and_leaves_it_unchanged() {
         let flags = Vec::from_iter(flags.split_whitespace().chain(ZERO));
         let said = shop.apply_with(file, &flags).await;
         for warehouse in named {
-            said.has_error("warning", &format!("no row for warehouse {warehouse}"));
+            said.has_error(
+                "warning",
+                &format!("no readable row for warehouse {warehouse}"),
+            );
         }
         assert_eq!(said.has_messages(named.len()).status, Some(0));
     }

@@ -127,13 +127,15 @@ async fn a_subtotal_of_a_record_is_a_totals_row_and_weaker_signs_get_a_warning()
             15,
             Some(INVALID),
         ),
-        ("B,1,60\nB,2,40\nB,Total,99", 199, Some(WARNING)),
-        ("B,1,60\nB,2,40\nB,Zwischensumme,100", 200, Some(WARNING)),
+        ("B,1,60\nB,2,40\nB,Zwischensumme,100", 100, Some(INVALID)),
+        ("B,1,58\nB,2,40\nB,Sous-total,100", 198, Some(WARNING)),
         ("B,1,60\nB,2,40\nB,,100", 200, Some(WARNING)),
-        ("B,1,60\nB,2,40\nB,'Total,100", 200, Some(WARNING)),
+        ("B,1,60\nB,2,0\nB,,60", 120, Some(WARNING)),
         ("B,1,60\nB,2,40\nB,3,100", 200, None),
-        ("B,1,60\nB,,60", 120, None),
+        ("B,1,60\nB,2,40\nB,'Total,100", 200, None),
+        ("B,1,60\nB,Summer rack,60", 120, None),
         ("B,Total,60\nB,Total,60", 120, None),
+        ("B,Total,0\nB,Shell,0", 0, None),
     ] {
         let file = format!("sku,shelf,qty\n{rows}\nA,1,1\n");
         let (said, stock) = sum(&file, "--skip-invalid --negative zero").await;
@@ -143,13 +145,15 @@ async fn a_subtotal_of_a_record_is_a_totals_row_and_weaker_signs_get_a_warning()
             None => said.is_clean(),
         };
     }
-    let (shop, file) = (Shop::sqlite(), "sku,shelf,qty\nB,Total,60\nB,1,60\n");
+    // One subtotal that matches shows that the other is one too.
+    let file = "sku,shelf,qty\nB,Total,60\nB,1,60\nC,1,5\nC,Total,6\n";
+    let shop = Shop::sqlite();
     let said = shop.apply_with(file, &["--add", "7"]).await;
     said.has_error("invalid: line 2", "a totals row");
     assert_eq!(shop.levels().await, levels(&[]));
     shop.apply_with(file, &["--add", "7", "--skip-invalid"])
         .await;
-    assert_eq!(shop.levels().await, levels(&[("B", 60)]));
+    assert_eq!(shop.levels().await, levels(&[("B", 60), ("C", 5)]));
 }
 
 #[tokio::test]
@@ -170,13 +174,14 @@ async fn every_subtotal_below_a_group_of_rows_gets_a_message() {
             "invalid: line 4",
             "(2 rows: lines 4, 7",
         ),
-        ("A,1,,6\nA,2,,4\nA,Total,,10", "invalid: line 4", ""),
+        ("C Total,0,,10\nC,0,,6\nC,0,,4", "warning: line 2", ""),
+        ("A,1,,6\nA,2,,4\nB,Berlin Total,,10", "invalid: line 4", ""),
+        ("B,1,,1\nA,1,,6\nA,2,,4\nA,,,10", "warning: line 5", ""),
         ("A,1,,6\nA,2,,4\nA,,Total,10", "warning: line 4", ""),
     ] {
         let file = format!("sku,warehouse,shelf,qty\n{rows}\n");
-        let said = Shop::sqlite()
-            .import(file, &["--repeats=add", "--warehouse=0"])
-            .await;
+        let flags = ["--repeats=add", "--warehouse=0"];
+        let said = Shop::sqlite().import(file, &flags).await;
         said.has_error(message, "a totals row")
             .has_error(message, lines)
             .has_messages(1);
@@ -187,6 +192,7 @@ async fn every_subtotal_below_a_group_of_rows_gets_a_message() {
 async fn a_row_without_a_sku_names_the_item_above_it() {
     for (rows, flag) in [
         ("B,1,60\n,2,40\n,3,5", "--repeats=add"),
+        ("B,1,60\n,2,\n,3,40", "--repeats=add"),
         ("B,1,60\n,2,40", "--repeats=agree"),
         ("B,1,60\n,2,40", "--add=7"),
         ("B,1,30\nB,2,30\n,3,60", "--repeats=add"),
@@ -207,7 +213,13 @@ async fn a_row_with_misplaced_cells_skips_only_the_variants_that_it_can_mean() {
     for (rows, is_skipped) in [
         ("variant_id,qty,note\n1,5,x\n7,1,red, large", false),
         ("variant_id,note,qty\n1,x,5\n7,1", false),
-        ("name,variant_id,note,qty\nx,1,x,5\nx,7,red, large,1", false),
+        ("variant_id,qty,note\n1,5,x\n7,1,red, large, wide", false),
+        ("qty,variant_id,note\n5,1,x\n1,7,red, large", false),
+        ("variant_id,qty,note\n1,5,x\n7,2,1,2,red", true),
+        (
+            "name,variant_id,qty,note\nx,1,5,x\nred, large, wide,1,2",
+            true,
+        ),
         ("variant_id,qty,note\n1,5,x\n1,2,red, large", true),
         ("variant_id,qty,note\n1,5,x\n,1,2,red", true),
         ("variant_id,qty,note\n1,5,x\n7,2,red,1,2,red", true),

@@ -1,6 +1,7 @@
 //! `stock logs prune`: deletes old log entries and closed holds.
 
-use std::io::{self, IsTerminal as _};
+use std::fs::File;
+use std::io::{self, IsTerminal as _, Write as _};
 use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
@@ -33,13 +34,13 @@ pub(crate) struct Prune {
 }
 
 /// The value of `--before`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 enum Cutoff {
     Time(SystemTime),
     Age {
         age: Duration,
         /// The number before an `m` that was read as minutes, but may be meant as months.
-        doubtful_minutes: Option<u64>,
+        doubtful_minutes: Option<String>,
     },
 }
 
@@ -56,7 +57,7 @@ impl Logs {
             ..
         } = before
         {
-            confirm_minutes_on_terminal(*minutes)?;
+            confirm_minutes_on_terminal(minutes)?;
         }
         let (url, store) = open_existing_store(settings).await?;
         let pruned = match *before {
@@ -96,7 +97,7 @@ fn parse_cutoff(text: &str) -> Result<Cutoff, &'static str> {
 }
 
 /// Finds a bare `m`, which backup tools read as months. After hours, it can only mean minutes.
-fn minutes_that_may_be_months(age: &str) -> Option<u64> {
+fn minutes_that_may_be_months(age: &str) -> Option<String> {
     let numbers = age.split(|c: char| !c.is_ascii_digit() && c != '.');
     let units = age.split(|c: char| !c.is_alphabetic());
     let parts = numbers
@@ -104,18 +105,26 @@ fn minutes_that_may_be_months(age: &str) -> Option<u64> {
         .zip(units.filter(|unit| !unit.is_empty()));
     let mut before_hours = parts.take_while(|(_, unit)| !unit.starts_with('h'));
     let (number, _) = before_hours.find(|(_, unit)| *unit == "m")?;
-    number.split('.').next()?.parse().ok()
+    Some(number.to_owned())
 }
 
 /// Fails unless the user confirms. Without a terminal, there is no user to ask.
-fn confirm_minutes_on_terminal(minutes: u64) -> anyhow::Result<()> {
-    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+fn confirm_minutes_on_terminal(minutes: &str) -> anyhow::Result<()> {
+    if !io::stdin().is_terminal() {
         return Ok(());
     }
-    eprint_line(format_args!(
-        "In --before, m means minutes. Write {minutes}months for months, or {minutes}min to skip this \
-         question.\nDid you mean minutes? Pruning cannot be undone. [y/N]"
-    ));
+    let question = format!(
+        "In --before, m means minutes. Write {minutes}months for months, or {minutes}min to skip \
+         this question.\nPrune by minutes? It cannot be undone. [y/N]"
+    );
+    // Ask on the terminal itself, because the output may go to a file.
+    let terminal = File::options().write(true).open("/dev/tty");
+    if terminal
+        .and_then(|mut terminal| write!(terminal, "{question} "))
+        .is_err()
+    {
+        eprint_line(question);
+    }
     let mut answer = String::new();
     io::stdin()
         .read_line(&mut answer)
@@ -166,10 +175,12 @@ mod tests {
             ("1h", 60, None),
             ("6min", 6, None),
             ("1h30m", 90, None),
-            ("6m", 6, Some(6)),
-            ("1d 6 m", 1_446, Some(6)),
+            ("6m", 6, Some("6")),
+            ("2.0m", 2, Some("2.0")),
+            ("1d 6 m", 1_446, Some("6")),
         ] {
             let age = Duration::from_secs(60 * minutes);
+            let doubtful_minutes = doubtful_minutes.map(str::to_owned);
             assert_eq!(
                 parse_cutoff(text),
                 Ok(Cutoff::Age {

@@ -18,7 +18,7 @@ async fn pruning_asks_whether_a_bare_m_means_minutes_but_only_on_a_terminal() {
         ("0m", "y\n", true, true),
         ("0min", "", false, true),
         ("0m </dev/null", "", false, true),
-        ("0m 2>/dev/null", "", false, true),
+        ("0m >/dev/null 2>&1", "n\n", true, false),
     ] {
         let backend = Backend::sqlite().await;
         let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);

@@ -3,7 +3,7 @@
 use testkit::measure::{self, Bar, Column, Panel, Row, Sheet, Table, Unit};
 
 use crate::contender::Contender;
-use crate::measures::{FEED_P99, MEMORY, ORDER_TRIPS, P99, PAYMENT_TRIPS, RATE, TIME};
+use crate::measures::{FEED_P99, MEMORY, ORDER_TRIPS, P90, P99, PAYMENT_TRIPS, RATE, TIME};
 
 const ROW_LOCKS: Column = column(Contender::RowLock, "row locks");
 const SHARED: Column = column(Contender::WithoutLockNodes, "shared transactions");
@@ -36,6 +36,8 @@ const TABLES: [(&str, &[Row]); 4] = [
     ("measurement", &[
         Row::new("round trips for an order in an idle shop", "shop-alone", ORDER_TRIPS),
         Row::new("round trips for its payment", "shop-alone", PAYMENT_TRIPS),
+        Row::new("p90 at 100 orders per second, 15 s after the writer has died", "shop-dead-writer", P90),
+        Row::new("the same, if it has moved 100 ms from the database", "shop-slow-writer", P90),
         Row::new("memory of an instance with 256 buyers", "shop-hot-1", MEMORY),
     ]),
     ("one record", &[

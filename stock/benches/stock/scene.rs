@@ -25,6 +25,15 @@ pub(crate) struct Scene {
     /// The orders that arrive each second. Without it, each client orders again as soon as it has
     /// its response.
     pub(crate) arrivals: Option<u32>,
+    /// What happens to the writer during the warm-up. The clients use only the other instances.
+    pub(crate) writer_fault: Option<WriterFault>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum WriterFault {
+    Killed,
+    /// Its round trips to the database take this long.
+    FarFromDatabase(Duration),
 }
 
 /// What the clients of a scene ask for.
@@ -56,6 +65,7 @@ const HOT: Scene = Scene {
     asks: Asks::PaidOrders,
     shape: Shape::OneArticle,
     arrivals: None,
+    writer_fault: None,
 };
 
 /// The mixed baskets of a web shop.
@@ -88,6 +98,16 @@ pub(crate) const ALL: &[Scene] = &[
     Scene {
         instances: 8,
         ..HOT.variant("shop-hot-8")
+    },
+    Scene {
+        arrivals: Some(100),
+        writer_fault: Some(WriterFault::Killed),
+        ..HOT.variant("shop-dead-writer")
+    },
+    Scene {
+        arrivals: Some(100),
+        writer_fault: Some(WriterFault::FarFromDatabase(Duration::from_millis(100))),
+        ..HOT.variant("shop-slow-writer")
     },
     WEB,
     Scene {
@@ -144,8 +164,12 @@ impl Scene {
         matches!(self.asks, Asks::PaidOrders | Asks::ReplacedOrders)
     }
 
-    /// The time before each measurement. The instances of a shop must connect over the network.
+    /// The time before each measurement. The instances of a shop must connect over the network,
+    /// and a failed writer must be replaced.
     pub(crate) fn warm_up(&self) -> Duration {
+        if self.writer_fault.is_some() {
+            return Duration::from_secs(16);
+        }
         Duration::from_millis(if self.is_shop() { 1_500 } else { 700 })
     }
 

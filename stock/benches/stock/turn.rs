@@ -17,7 +17,7 @@ use crate::count;
 use crate::database::Database;
 use crate::load;
 use crate::measures::{
-    FAILED, FEED_P99, LEAST, MEMORY, ORDER_TRIPS, P50, P99, PAYMENT_TRIPS, PROCESSOR, RATE,
+    FAILED, FEED_P99, LEAST, MEMORY, ORDER_TRIPS, P50, P90, P99, PAYMENT_TRIPS, PROCESSOR, RATE,
 };
 use crate::plan::Plan;
 use crate::scene::Scene;
@@ -69,7 +69,11 @@ impl Turn<'_> {
     /// Returns a tally for each instance.
     async fn serve(&self, plan: Plan) -> anyhow::Result<Vec<Tally>> {
         let deployment = Deployment::start(self).await?;
-        let tallies = load::run(deployment.targets(), plan).await?;
+        deployment
+            .elect_writer_that_will_fail(plan.variants[0])
+            .await?;
+        let load = load::run(deployment.targets(), plan);
+        let (tallies, ()) = tokio::try_join!(load, deployment.make_writer_fail())?;
         deployment.stop().await?;
         Ok(tallies)
     }
@@ -84,6 +88,7 @@ impl Turn<'_> {
         let mut figures = vec![
             (RATE, rate),
             (P50, all.times.percentile(50)),
+            (P90, all.times.percentile(90)),
             (P99, all.times.percentile(99)),
             (FAILED, all.failed as f64),
             (LEAST, least * instances / all.served),

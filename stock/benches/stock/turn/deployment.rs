@@ -2,24 +2,37 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use futures_util::future::try_join_all;
-use testkit::{Mode, Port, Proxy, RedisServer, StockServer};
+use rustix::process::Signal;
+use testkit::{Mode, PATIENCE, Port, Proxy, RedisServer, StockServer};
 use url::Url;
 
 use super::Turn;
 use crate::STOCK;
+use crate::connection::Connection;
 use crate::contender::Contender;
+use crate::database::PLENTY;
 use crate::instance::{service, stop};
 use crate::load::Target;
+use crate::request;
+use crate::scene::WriterFault;
 
 /// Running instances. They are killed when this value is dropped.
 pub(crate) struct Deployment {
     instances: Vec<StockServer>,
+    failing_writer: Option<FailingWriter>,
     _network: Network,
     _redis: RedisServer,
+}
+
+/// The writer of a scene with a fault. It has no clients of its own.
+struct FailingWriter {
+    instance: StockServer,
+    to_database: Proxy,
+    fault: WriterFault,
 }
 
 /// The proxies of a turn.
@@ -43,7 +56,7 @@ impl Deployment {
             Some(baseline) if turn.contender == Contender::Baseline => baseline,
             _ => Path::new(STOCK),
         };
-        let mut starts = Vec::new();
+        let mut commands = Vec::new();
         for _ in 0..turn.scene.instances {
             // Clients use the port, and other instances its proxy.
             let port = Port::draw()?;
@@ -52,16 +65,63 @@ impl Deployment {
             command.envs(variables.clone());
             command.env("STOCK_BIND", port.addr().to_string());
             command.env("STOCK_ADVERTISE", advertised.to_string());
-            starts.push(async move {
-                let _reserved = port;
-                StockServer::start(&mut command).await
+            commands.push((command, port));
+        }
+        let mut failing_writer = None;
+        if let Some(fault) = turn.scene.writer_fault {
+            let (mut command, _reserved) = commands.remove(0);
+            let url = network.route_to_database(turn.database.url()).await?;
+            let to_database = network.proxies.pop().context("the scene has no distance")?;
+            command.env("DATABASE_URL", url.as_str());
+            let instance = StockServer::start(&mut command).await?;
+            failing_writer = Some(FailingWriter {
+                instance,
+                to_database,
+                fault,
             });
         }
+        let start = async |(mut command, _reserved)| StockServer::start(&mut command).await;
         Ok(Self {
-            instances: try_join_all(starts).await?,
+            instances: try_join_all(commands.into_iter().map(start)).await?,
+            failing_writer,
             _network: network,
             _redis: redis,
         })
+    }
+
+    /// Asks the failing writer, if there is one, for too many units until it has been elected.
+    pub(crate) async fn elect_writer_that_will_fail(&self, variant: u64) -> anyhow::Result<()> {
+        let Some(writer) = &self.failing_writer else {
+            return Ok(());
+        };
+        let mut connection = Connection::open(writer.instance.addr()).await?;
+        let body = format!(r#"{{"quantity":{},"request_id":"too-many"}}"#, PLENTY + 1);
+        let too_many = request::post(&format!("stocks/{variant}/0/lock"), &body);
+        let began = Instant::now();
+        while !is_writer(&writer.instance).await? {
+            ensure!(began.elapsed() < PATIENCE, "no writer was elected");
+            let (status, _) = connection.ask(&too_many).await?;
+            ensure!(status == 409, "a request for too many units got {status}");
+        }
+        Ok(())
+    }
+
+    /// Waits until the clients keep the failing writer busy, if there is one, and then makes it
+    /// fail.
+    pub(crate) async fn make_writer_fail(&self) -> anyhow::Result<()> {
+        let Some(writer) = &self.failing_writer else {
+            return Ok(());
+        };
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        ensure!(
+            is_writer(&writer.instance).await?,
+            "the writer has changed before its fault"
+        );
+        match writer.fault {
+            WriterFault::Killed => writer.instance.signal(Signal::KILL)?,
+            WriterFault::FarFromDatabase(distance) => writer.to_database.set(at_distance(distance)),
+        }
+        Ok(())
     }
 
     pub(crate) fn targets(&self) -> Vec<Target> {
@@ -73,8 +133,31 @@ impl Deployment {
     }
 
     pub(crate) async fn stop(self) -> anyhow::Result<()> {
-        try_join_all(self.instances.iter().map(stop)).await?;
+        let slow_writer = self
+            .failing_writer
+            .iter()
+            .filter(|writer| writer.fault != WriterFault::Killed);
+        let running = self
+            .instances
+            .iter()
+            .chain(slow_writer.map(|writer| &writer.instance));
+        try_join_all(running.map(stop)).await?;
         Ok(())
+    }
+}
+
+async fn is_writer(instance: &StockServer) -> anyhow::Result<bool> {
+    let mut connection = Connection::open(instance.addr()).await?;
+    let (_, metrics) = connection
+        .ask("GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        .await?;
+    Ok(String::from_utf8_lossy(metrics).contains("\nstock_is_writer 1\n"))
+}
+
+fn at_distance(distance: Duration) -> Mode {
+    Mode::RoundTrip {
+        least: distance,
+        most: distance,
     }
 }
 
@@ -119,10 +202,7 @@ impl Network {
             return server;
         };
         let proxy = Proxy::start(server).await;
-        proxy.set(Mode::RoundTrip {
-            least: distance,
-            most: distance,
-        });
+        proxy.set(at_distance(distance));
         let address = proxy.addr();
         self.proxies.push(proxy);
         address

@@ -85,11 +85,11 @@ async fn old_and_new_versions_together_sell_each_unit_and_apply_each_request_onc
     Ok(())
 }
 
-/// Earlier releases than these send other messages, or none.
+/// Runs only with the last release whose messages have no round trip.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the build of a release: cargo xtask beside"]
 async fn old_and_new_versions_forward_to_each_others_writer() -> anyhow::Result<()> {
-    if !(is_release("9bff7ae")? || is_release("24c7cae")?) {
+    if !is_release("24c7cae")? {
         return Ok(());
     }
     for is_release_the_writer in [true, false] {

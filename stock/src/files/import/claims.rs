@@ -40,7 +40,7 @@ impl<T> LineClaims<T> {
             .sort_unstable_by_key(|claim| (claim.subject, claim.line));
     }
 
-    /// Sorts the claims, and returns those of each subject in the order of their lines.
+    /// Sorts the claims, and returns them grouped by subject, in line order.
     pub(super) fn by_subject(&mut self) -> impl Iterator<Item = &[LineClaim<T>]> {
         self.sort();
         self.claims.chunk_by(|a, b| a.subject == b.subject)

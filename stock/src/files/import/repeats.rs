@@ -38,7 +38,7 @@ pub(super) struct Repeats {
     pub(super) relations: HashMap<u64, RowRelation>,
     /// The rows that are counted although they may be subtotals.
     pub(super) doubtful: HashSet<u64>,
-    /// The units that a row holds back, together with those of the rows that it represents.
+    /// The units held back by a row, and by all other rows that it represents.
     pub(super) held_back: HashMap<u64, Vec<HeldBackUnits>>,
 }
 

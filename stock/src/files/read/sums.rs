@@ -104,8 +104,8 @@ impl RunningTotal {
     }
 }
 
-/// How many cells of a row suggest that it is a subtotal. The counts mean something only next to
-/// those of the record's other rows, because a brand may be called `Total`.
+/// How many cells of a row suggest that it is a subtotal. The counts mean something only when
+/// compared with the record's other rows, because a brand may be called `Total`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct SubtotalHints {
     pub(crate) labels: u8,

@@ -9,11 +9,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use self::split::SplitDecision;
+pub(super) use self::split::TieHistory;
 use super::errors::outcome_label;
 use super::guard::Guard;
 use super::settings::{RequestSettings, RetryPolicy};
 use crate::clock::Moment;
-use crate::error::LockError;
+use crate::error::{LockError, NodeFailure};
 use crate::failpoint::planted;
 use crate::lease::{ClaimHolders, Grant, Lease, MissingNodes};
 use crate::metrics;
@@ -38,8 +40,8 @@ pub(super) struct AttemptContext<'a> {
     owner: Option<&'a str>,
     /// When the request stops waiting, which is at its start if it does not wait at all.
     deadline: Option<Moment>,
-    /// A waiting request's latest tie, even if other failures have followed it.
-    pub(super) earlier_tie: Option<&'a Tie>,
+    /// The ties of a waiting request's earlier attempts.
+    pub(super) history: Option<&'a TieHistory>,
 }
 
 /// The parameters that vary between the attempts of a request.
@@ -107,6 +109,7 @@ pub(super) struct AttemptFailure {
     pub(super) is_lasting: bool,
     /// Whether the attempt found readers holding the lock.
     pub(super) is_blocked_by_readers: bool,
+    decision: SplitDecision,
 }
 
 /// An attempt in progress. If it is dropped before it wins, it sends a release to every node that
@@ -117,21 +120,26 @@ struct Attempt<'a> {
     start: Moment,
     round: Arc<Round>,
     has_won: bool,
-    /// See [`Tie::giving_up_since`].
-    giving_up_since: Option<Moment>,
 }
 
 impl AttemptFailure {
-    fn lasting(error: LockError) -> Self {
+    /// Creates a failure that the nodes have caused, and not another client.
+    fn unavailable(name: &str, nodes: Vec<NodeFailure>, is_lasting: bool) -> Self {
         Self {
-            error,
+            error: LockError::unavailable(name, nodes, is_lasting),
             retry_hints: RetryHints::default(),
-            is_lasting: true,
+            is_lasting,
             is_blocked_by_readers: false,
+            decision: SplitDecision::WaitInFull,
         }
     }
 
-    fn new(error: LockError, snapshot: &RoundSnapshot, tie: Option<Tie>) -> Self {
+    fn new(
+        error: LockError,
+        snapshot: &RoundSnapshot,
+        tie: Option<Tie>,
+        decision: SplitDecision,
+    ) -> Self {
         let holders = || snapshot.holders().map(|(holder, _)| holder);
         let retry_hints = RetryHints {
             free_in: error.retry_after().filter(|_| error.is_contended()),
@@ -145,6 +153,7 @@ impl AttemptFailure {
             retry_hints,
             is_lasting: snapshot.is_lasting_failure(),
             is_blocked_by_readers: holders().any(|holder| holder == SHARED_LOCK_PREFIX.as_bytes()),
+            decision,
         }
     }
 }
@@ -167,7 +176,7 @@ impl<'a> AttemptContext<'a> {
                 RetryPolicy::Wait(wait) => wait.map(|wait| start.after(wait)),
                 RetryPolicy::TiesOnly { .. } => Some(start),
             },
-            earlier_tie: None,
+            history: None,
         }
     }
 
@@ -223,7 +232,6 @@ impl<'a> AttemptContext<'a> {
             start,
             round,
             has_won: false,
-            giving_up_since: None,
         };
         let lease = attempt.await_lease(plan).await?;
         Ok(Guard::new(shared, lease))
@@ -239,7 +247,7 @@ impl Attempt<'_> {
         let nodes = &shared.nodes;
         let ttl = options.ttl;
         let extra = plan.connect_grace_period(ttl);
-        let snapshot = self.await_votes(plan).await;
+        let (snapshot, decision) = self.await_votes(plan).await;
         metrics::record_time_since("redlock_round_seconds", nodes.clock, self.start);
         for (vote, number) in snapshot.tally.counts_by_vote() {
             metrics::increment_counter("redlock_votes_total", Some(("vote", vote)), number);
@@ -247,10 +255,11 @@ impl Attempt<'_> {
         if planted("validity-from-reply") {
             self.start = nodes.clock.now();
         }
-        let failed = |error| AttemptFailure::new(error, &snapshot, self.detect_tie(&snapshot));
+        let failed =
+            |error| AttemptFailure::new(error, &snapshot, self.detect_tie(&snapshot), decision);
         if snapshot.tally.outcome() != VoteOutcome::Won || snapshot.has_duplicate_nodes() {
-            if let Some(error) = self.detect_duplicate_cluster(&snapshot) {
-                return Err(AttemptFailure::lasting(error));
+            if let Some(failure) = self.detect_duplicate_cluster(&snapshot) {
+                return Err(failure);
             }
             return Err(failed(self.explain_failure(&snapshot)));
         }
@@ -298,40 +307,39 @@ impl Attempt<'_> {
     }
 
     /// Waits for as many votes as the request needs, and returns them.
-    async fn await_votes(&mut self, plan: AttemptPlan) -> RoundSnapshot {
+    async fn await_votes(&self, plan: AttemptPlan) -> (RoundSnapshot, SplitDecision) {
         let nodes = &self.context.shared.nodes;
         let limit = nodes.limits.round_timeout(self.context.options.ttl);
         let extra = plan.connect_grace_period(self.context.options.ttl);
         let started = Instant::now();
-        let round = Arc::clone(&self.round);
-        let wait = |until| nodes.wait_with_extendable_limit(&round, until, started, limit, extra);
+        let round = &*self.round;
+        let wait = |until| nodes.wait_with_extendable_limit(round, until, started, limit, extra);
         let mut snapshot = round.snapshot(wait(WaitUntil::DecidedOrSplit).await);
+        let mut decision = SplitDecision::WaitInFull;
         if snapshot.tally.outcome() == VoteOutcome::Pending && snapshot.tally.has_quorum_voted() {
             // Box this rare case, so that it does not enlarge the future of every attempt.
             let waiting = Box::pin(async {
                 tokio::select! {
                     biased;
-                    applied_limit = wait(WaitUntil::Decided) => applied_limit,
-                    () = self.wait_while_worthwhile() => limit,
+                    limit = wait(WaitUntil::Decided) => (round.snapshot(limit), decision),
+                    decision = self.decide_after_split() => (round.snapshot(limit), decision),
                 }
             });
-            snapshot = round.snapshot(waiting.await);
+            (snapshot, decision) = waiting.await;
         }
         if snapshot.tally.outcome() == VoteOutcome::Lost
             && let Some(until) = self.votes_needed_to_explain(&snapshot, plan)
         {
             snapshot = nodes
-                .wait_and_snapshot(&round, until, limit, Duration::ZERO)
+                .wait_and_snapshot(round, until, limit, Duration::ZERO)
                 .await;
         }
-        snapshot
+        (snapshot, decision)
     }
 
     fn detect_tie(&self, snapshot: &RoundSnapshot) -> Option<Tie> {
         let nodes = &self.context.shared.nodes;
-        let mut tie = Tie::detect(&self.claim, self.elapsed(), snapshot, nodes)?;
-        tie.giving_up_since = self.giving_up_since;
-        Some(tie)
+        Tie::detect(&self.claim, self.elapsed(), snapshot, nodes)
     }
 
     fn elapsed(&self) -> Duration {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::attempt::{AttemptContext, AttemptFailure, AttemptPlan};
+use super::attempt::{AttemptContext, AttemptFailure, AttemptPlan, TieHistory};
 use super::errors::{most_relevant_error, timeout_error};
 use super::guard::Guard;
 use crate::clock::Moment;
@@ -17,7 +17,6 @@ use crate::node::Request;
 use crate::protocol::limits::Access;
 use crate::protocol::resource::{Claim, waiting_writer_keys};
 use crate::queue::{Keys, Tickets, Turn};
-use crate::round::tie::Tie;
 use crate::shared::Shared;
 
 /// How long a [`WriterMark`] lasts. A waiting writer retries about once a second, and refreshes its
@@ -77,8 +76,8 @@ struct WaitingTask<'a> {
     choices: &'a [AttemptContext<'a>],
     /// The marks that keep new readers out, keyed by the index of the choice.
     marks: BTreeMap<usize, WriterMark<'a>>,
-    /// Each choice's latest tie, if any, keyed by the index of the choice.
-    ties: BTreeMap<usize, Tie>,
+    /// The history of each choice that has failed, keyed by the index of the choice.
+    ties: BTreeMap<usize, TieHistory>,
     tickets: Tickets<'a>,
     last_error: Option<LockError>,
 }
@@ -87,9 +86,15 @@ impl WaitingTask<'_> {
     /// Makes an attempt whenever it is this task's turn, until one succeeds, the time runs out or
     /// retrying becomes pointless.
     async fn run(&mut self, label: &str, start: Moment) -> Result<Guard, LockError> {
-        while let Some((number, turn)) = self.tickets.wait_for_turn().await {
+        let mut is_time_over = false;
+        while !is_time_over {
+            let turn = self.tickets.wait_for_turn().await;
+            is_time_over = turn.is_none();
+            let Some((number, turn)) = turn.or_else(|| self.turn_after_giving_up()) else {
+                break;
+            };
             let mut choice = self.choices[number];
-            choice.earlier_tie = self.ties.get(&number);
+            choice.history = self.ties.get(&number);
             let plan = match turn {
                 Turn::Ask {
                     has_followers,
@@ -110,26 +115,19 @@ impl WaitingTask<'_> {
                 Err(failure) => self.record_failure(number, failure)?,
             }
         }
-        // An attempt that gave up counted on a retry. Make that retry although the time is over,
-        // so that a short wait does not fail where a wait of zero would succeed.
-        if let Some((&number, _)) = self
-            .ties
-            .iter()
-            .find(|(_, tie)| tie.giving_up_since.is_some())
-        {
-            let choice = self.choices[number];
-            let plan = AttemptPlan::for_waiter(choice.options, false, true, Some(Duration::ZERO));
-            match choice.attempt(plan).await {
-                Ok(guard) => return Ok(self.record_win(number, guard)),
-                Err(failure) => self.record_failure(number, failure)?,
-            }
-        }
-        Err(timeout_error(
-            self.shared,
-            label,
-            start,
-            self.timeout_cause(),
-        ))
+        let cause = self.timeout_cause();
+        Err(timeout_error(self.shared, label, start, cause))
+    }
+
+    /// Returns one more turn if an attempt has given up, so that a short wait does not fail where a
+    /// wait of zero would succeed.
+    fn turn_after_giving_up(&self) -> Option<(usize, Turn)> {
+        let (&number, _) = self.ties.iter().find(|(_, ties)| ties.needs_retry())?;
+        let turn = Turn::Ask {
+            has_followers: false,
+            is_contended: true,
+        };
+        Some((number, turn))
     }
 
     /// Records a failed attempt on the choice at index `number`. Returns the attempt's error if
@@ -139,14 +137,8 @@ impl WaitingTask<'_> {
         number: usize,
         mut failure: AttemptFailure,
     ) -> Result<(), LockError> {
-        if let Some(tie) = &failure.retry_hints.tie {
-            if let Some(earlier) = self.ties.insert(number, tie.clone()) {
-                self.choices[number].compare_with_earlier_tie(&mut failure, &earlier);
-            }
-        } else if let Some(earlier) = self.ties.get_mut(&number) {
-            // This attempt did not give up. The task still keeps the tie, whose values may be a
-            // holder's. Otherwise it would take them for a new rival's and restart its backoff.
-            earlier.giving_up_since = None;
+        if let Some(earlier) = self.ties.entry(number).or_default().record(&failure) {
+            self.choices[number].compare_with_earlier_tie(&mut failure, &earlier);
         }
         tracing::debug!(error = %failure.error, "attempt failed");
         // A reader can be blocked by readers too, after an operator has run `PERSIST` on their key.

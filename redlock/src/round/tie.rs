@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::RoundSnapshot;
 use super::nodes::Nodes;
-use crate::clock::Moment;
 use crate::node::{KeyState, Reply, Response};
 use crate::protocol::quorum::{VoteOutcome, value_on_quorum};
 use crate::protocol::resource::{Claim, SHARED_LOCK_PREFIX, holder_id};
@@ -35,9 +34,6 @@ pub(crate) struct Tie {
     /// random bytes, so comparing them backwards works like a coin toss on which both rivals
     /// agree.
     goes_first: bool,
-    /// If the attempt gave up although a slow node might still have granted the lock: since when
-    /// each of the request's attempts has done so.
-    pub(crate) giving_up_since: Option<Moment>,
 }
 
 /// How many of the values that blocked an attempt are new since the previous tie. A rival uses a
@@ -81,7 +77,6 @@ impl Tie {
             attempt_duration,
             rivals: rivals().map(<[u8]>::to_vec).collect(),
             goes_first: rivals().all(|value| own.iter().rev().lt(value.iter().rev())),
-            giving_up_since: None,
         })
     }
 

@@ -121,8 +121,12 @@ impl Attempt<'_> {
     /// Returns an error if a cluster rejected this attempt because it already had the attempt's own
     /// key, which means that two of the nodes are the same cluster. Connections cannot detect this
     /// themselves, because a cluster has no run id.
-    pub(super) fn detect_duplicate_cluster(&self, snapshot: &RoundSnapshot) -> Option<LockError> {
-        let nodes = &self.context.shared.nodes;
+    pub(super) fn detect_duplicate_cluster(
+        &self,
+        snapshot: &RoundSnapshot,
+    ) -> Option<AttemptFailure> {
+        let AttemptContext { shared, name, .. } = self.context;
+        let nodes = &shared.nodes;
         let clusters = || {
             let all = nodes.names().zip(&snapshot.responses).zip(nodes.statuses());
             all.filter_map(|(node, status)| status.hides_restarts.then_some(node))
@@ -141,7 +145,7 @@ impl Attempt<'_> {
         let advice = "a cluster counts as one node, so list all its servers in one URL";
         let error = NodeError::new(Cause::SameServer { other }, advice);
         let failures = vec![NodeFailure::new(duplicate, &error)];
-        Some(LockError::unavailable(self.context.name, failures, true))
+        Some(AttemptFailure::unavailable(name, failures, true))
     }
 
     pub(super) fn unavailable_error(&self, snapshot: &RoundSnapshot) -> LockError {

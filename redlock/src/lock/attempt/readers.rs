@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{AttemptContext, AttemptFailure, AttemptPlan};
-use crate::error::{Cause, ExtendError, LockError, NodeFailure};
+use crate::error::{Cause, ExtendError, NodeFailure};
 use crate::lock::guard::Guard;
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::quorum::VoteOutcome;
 use crate::protocol::resource::waiting_writer_keys;
-use crate::queue::RetryHints;
 use crate::round::{Round, WaitUntil};
 
 /// How long a reader waits for the first reader's attempt on top of the round timeout, because that
@@ -100,7 +99,7 @@ impl AttemptContext<'_> {
             Err(ExtendError::Unavailable { nodes })
                 if !nodes.is_empty() && nodes.iter().all(is_timeout) =>
             {
-                Err(self.timeout_failure(nodes))
+                Err(AttemptFailure::unavailable(self.name, nodes, false))
             }
             _ => Ok(None),
         }
@@ -126,14 +125,5 @@ impl AttemptContext<'_> {
         };
         let mut replies = snapshot.responses.iter().flatten().flatten();
         snapshot.tally.outcome() == VoteOutcome::Won && replies.all(is_unmarked)
-    }
-
-    fn timeout_failure(&self, nodes: Vec<NodeFailure>) -> AttemptFailure {
-        AttemptFailure {
-            error: LockError::unavailable(self.name, nodes, false),
-            retry_hints: RetryHints::default(),
-            is_lasting: false,
-            is_blocked_by_readers: false,
-        }
     }
 }

@@ -1,17 +1,19 @@
-//! Decides how long an attempt waits for the slow nodes once the quick ones have split their votes.
+//! Decides whether an attempt gives up once the quick nodes have split their votes.
 //!
-//! The attempt keeps its keys while it waits, so each rival meets the same split. It is usually
-//! better to give up and retry on the quick nodes. The exception is a key that stays on one of
-//! them, because only a slow node can then complete a quorum.
+//! The attempt keeps its keys while it waits for the slow nodes, so each rival meets the same
+//! split. It therefore gives up and retries on the quick nodes, unless the request has no time for
+//! that, or the same keys keep blocking it, so that only a slow node can complete a quorum.
 //!
-//! Nothing here affects exclusion, because an attempt that stops waiting can only fail.
+//! The attempt reads its request's [`TieHistory`] and returns a [`SplitDecision`], which the
+//! waiting task then records. Exclusion is not affected, because an attempt that gives up can only
+//! fail.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::Attempt;
+use super::{Attempt, AttemptFailure};
 use crate::clock::Moment;
 use crate::failpoint::planted;
 use crate::node::{ConnectionState, NodeStatus, Reply, Request};
@@ -24,9 +26,45 @@ const MIN_GRACE_PERIOD: Duration = Duration::from_millis(2);
 /// clients that reach only one quick node can keep it occupied with new values forever.
 const MAX_GIVING_UP_PERIOD: Duration = Duration::from_secs(2);
 
+/// What a waiting task remembers about its ties on one resource.
+#[derive(Default)]
+pub(in crate::lock) struct TieHistory {
+    /// The latest tie. Other failures do not clear it, because its values may be a holder's, which
+    /// the task would then take for a new rival's.
+    last_tie: Option<Tie>,
+    /// Since when every attempt has given up.
+    giving_up_since: Option<Moment>,
+}
+
+/// What an attempt does about the nodes that have not responded.
+#[derive(Clone, Copy)]
+pub(super) enum SplitDecision {
+    /// It waits for as long as their votes can be expected.
+    WaitInFull,
+    /// It counts on a retry, although they might still grant the lock.
+    GiveUp { attempt_start: Moment },
+}
+
+impl TieHistory {
+    /// Records a failed attempt. If it ended in a tie, returns the previous tie.
+    pub(in crate::lock) fn record(&mut self, failure: &AttemptFailure) -> Option<Tie> {
+        let since = self.giving_up_since.take();
+        let tie = failure.retry_hints.tie.clone()?;
+        if let SplitDecision::GiveUp { attempt_start } = failure.decision {
+            self.giving_up_since = Some(since.unwrap_or(attempt_start));
+        }
+        self.last_tie.replace(tie)
+    }
+
+    /// Whether the latest attempt gave up, and so counts on a retry.
+    pub(in crate::lock) fn needs_retry(&self) -> bool {
+        self.giving_up_since.is_some()
+    }
+}
+
 impl Attempt<'_> {
-    /// Completes when the nodes that have not responded are no longer worth waiting for.
-    pub(super) async fn wait_while_worthwhile(&mut self) {
+    /// Returns as soon as a retry is better than waiting, or all the remaining nodes hang.
+    pub(super) async fn decide_after_split(&self) -> SplitDecision {
         let nodes = &self.context.shared.nodes;
         let grace_period = (2 * self.elapsed()).max(MIN_GRACE_PERIOD);
         let is_quick = |node: NodeStatus| {
@@ -39,18 +77,20 @@ impl Attempt<'_> {
         while !nodes.lacks_only_hung_nodes(&self.round) {
             // Check twice, because the request's time may run out while the nodes are read.
             if self.may_give_up() && self.is_retry_better().await && self.may_give_up() {
-                self.giving_up_since = Some(self.start_of_giving_up());
-                return;
+                let attempt_start = self.start;
+                return SplitDecision::GiveUp { attempt_start };
             }
             sleep(grace_period).await;
         }
+        SplitDecision::WaitInFull
     }
 
     /// Whether the request can afford to give up this attempt.
     fn may_give_up(&self) -> bool {
         let now = self.context.shared.nodes.clock.now();
+        let since = self.context.history.and_then(|ties| ties.giving_up_since);
         self.context.deadline.is_none_or(|deadline| now < deadline)
-            && self.start.since(self.start_of_giving_up()) < MAX_GIVING_UP_PERIOD
+            && since.is_none_or(|since| self.start.since(since) < MAX_GIVING_UP_PERIOD)
             && !planted("splits-wait-in-full")
     }
 
@@ -60,10 +100,8 @@ impl Attempt<'_> {
         let Some(tie) = self.detect_tie(&snapshot) else {
             return false;
         };
-        let new_rivals = self
-            .context
-            .earlier_tie
-            .map(|earlier| tie.new_rivals_since(earlier));
+        let last_tie = self.context.history.and_then(|ties| ties.last_tie.as_ref());
+        let new_rivals = last_tie.map(|last_tie| tie.new_rivals_since(last_tie));
         // The same values may also belong to a rival that is waiting for the slow nodes. Keep
         // checking them, or this attempt would outlast that rival and hold up the next one.
         !matches!(new_rivals, Some(NewRivals::None)) || self.has_rival_left(&tie, &snapshot).await
@@ -89,10 +127,5 @@ impl Attempt<'_> {
             _ => false,
         };
         found.responses.iter().flatten().flatten().any(has_left)
-    }
-
-    fn start_of_giving_up(&self) -> Moment {
-        let earlier = self.context.earlier_tie.and_then(|tie| tie.giving_up_since);
-        earlier.unwrap_or(self.start)
     }
 }

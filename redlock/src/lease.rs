@@ -28,8 +28,7 @@ use crate::protocol::handover::Predecessor;
 use crate::protocol::limits::LockOptions;
 use crate::protocol::renewal::RenewalPace;
 use crate::protocol::resource::{Claim, Resource};
-use crate::round::WaitUntil;
-use crate::round::nodes::Nodes;
+use crate::round::nodes::{HungNodes, Nodes};
 
 /// The lease on a held lock. You get one by dereferencing a [`Guard`](crate::Guard), or as the
 /// argument that [`run`](crate::LockRequest::run) passes to your work. You can watch and extend a
@@ -303,8 +302,7 @@ impl Lease {
             .check_ttl(ttl)
             .map_err(|problem| ExtendError::InvalidTtl { ttl, problem })?;
         let limit = nodes.limits.round_timeout(ttl);
-        let extending =
-            self.run_extension(ttl, WaitUntil::DecidedWithCause, limit, self.validity());
+        let extending = self.run_extension(ttl, HungNodes::Await, limit, self.validity());
         let extension = background::with_timers(extending).await?;
         self.inner.state.lock().ttl = ttl;
         self.inner.renewals.schedule(self);

@@ -32,8 +32,6 @@ pub(crate) enum WaitUntil {
     /// The round is decided, and it is also known whether rejections alone rule out a quorum. A
     /// lease is lost only if they do, so rounds about a held lease wait for this.
     DecidedWithCause,
-    /// Like `DecidedWithCause`, but a split round does not wait for nodes that are known to hang.
-    DecidedUnlessHung,
     /// The round has a [usable quorum](has_usable_quorum), or every node has responded.
     UsableQuorum,
     /// Every node has responded.
@@ -75,7 +73,7 @@ impl State {
                 self.has_reached(WaitUntil::Decided) || self.tally.has_quorum_voted()
             }
             WaitUntil::Decided => self.tally.outcome() != VoteOutcome::Pending,
-            WaitUntil::DecidedWithCause | WaitUntil::DecidedUnlessHung => {
+            WaitUntil::DecidedWithCause => {
                 self.has_reached(WaitUntil::Decided) && !self.tally.may_get_too_many_rejections()
             }
             WaitUntil::UsableQuorum => {
@@ -158,13 +156,8 @@ impl Round {
         self.is_withdrawn.store(true, Ordering::Relaxed);
     }
 
-    fn has_quorum_voted(&self) -> bool {
-        self.state.lock().tally.has_quorum_voted()
-    }
-
-    /// Whether rejections alone have prevented a quorum.
-    pub(crate) fn too_many_rejected(&self) -> bool {
-        self.state.lock().tally.too_many_rejected()
+    pub(crate) fn tally(&self) -> Tally {
+        self.state.lock().tally
     }
 }
 

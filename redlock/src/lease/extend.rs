@@ -13,6 +13,7 @@ use crate::metrics;
 use crate::node::{CONFIRMATION_TTL, Reply, Request};
 use crate::protocol::quorum::{VoteOutcome, quorum};
 use crate::protocol::renewal::renewal_retry_delay;
+use crate::round::nodes::HungNodes;
 use crate::round::{Round, RoundSnapshot, WaitUntil};
 
 /// An extension that a quorum has confirmed.
@@ -30,14 +31,14 @@ impl Lease {
     pub(super) async fn run_extension(
         &self,
         ttl: Duration,
-        until: WaitUntil,
+        hung_nodes: HungNodes,
         limit: Duration,
         extra: Duration,
     ) -> Result<Extension, ExtendError> {
         let nodes = &self.inner.nodes;
         let start = nodes.clock.now();
         let round = self.send_extension(ttl)?;
-        let snapshot = nodes.wait_and_snapshot(&round, until, limit, extra).await;
+        let snapshot = round.snapshot(nodes.wait_for_cause(&round, hung_nodes, limit, extra).await);
         if planted("heal-before-quorum") {
             self.restore_on_missing_nodes(&round).await;
         }
@@ -88,15 +89,10 @@ impl Lease {
         };
         let nodes = &self.inner.nodes;
         self.renew_no_later_than(nodes.clock.now().after(CONFIRMATION_TTL));
-        let snapshot = nodes
-            .wait_and_snapshot(
-                &round,
-                WaitUntil::DecidedWithCause,
-                CONFIRMATION_TTL,
-                Duration::ZERO,
-            )
+        nodes
+            .wait_for_cause(&round, HungNodes::Await, CONFIRMATION_TTL, Duration::ZERO)
             .await;
-        if snapshot.tally.too_many_rejected() {
+        if round.tally().too_many_rejected() {
             self.end_all_leases_of_claim();
         }
     }
@@ -256,7 +252,7 @@ impl Lease {
     pub(super) async fn renew(&self, limit: Duration) -> Option<Arc<Round>> {
         let ttl = self.inner.state.lock().ttl;
         match self
-            .run_extension(ttl, WaitUntil::DecidedWithCause, limit, self.validity())
+            .run_extension(ttl, HungNodes::Await, limit, self.validity())
             .await
         {
             Ok(extension) => {

@@ -13,7 +13,8 @@ use crate::error::ExtendError;
 use crate::node::Request;
 use crate::protocol::fencing::TokenRange;
 use crate::protocol::limits::LockOptions;
-use crate::round::{Round, WaitUntil};
+use crate::round::Round;
+use crate::round::nodes::HungNodes;
 
 /// The guards of the readers that share one claim.
 pub(crate) struct Readers {
@@ -137,7 +138,7 @@ impl Lease {
         let ttl = self.inner.state.lock().ttl;
         let limit = self.inner.nodes.limits.round_timeout(ttl);
         let extension = self
-            .run_extension(ttl, WaitUntil::DecidedUnlessHung, limit, extra)
+            .run_extension(ttl, HungNodes::Skip, limit, extra)
             .await?;
         // Restore the key on nodes that have lost it. Periodic renewals normally do this, but
         // overlapping readers can hold the lock for a long time without any of them staying until

@@ -7,14 +7,15 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use tokio::runtime::Handle;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use crate::background;
 use crate::error::{ExtendError, LossReason, ReleaseError};
 use crate::lease::Lease;
 use crate::metrics;
 use crate::protocol::fencing::FencingToken;
-use crate::round::{Round, WaitUntil};
+use crate::round::Round;
+use crate::round::nodes::HungNodes;
 use crate::shared::Shared;
 
 /// A held lock. The lease is renewed for as long as you keep the guard, and released when you drop
@@ -164,13 +165,12 @@ impl Guard {
         };
         let nodes = &self.shared.nodes;
         let limit = nodes.limits.node_timeout;
-        let until = WaitUntil::DecidedUnlessHung;
         nodes
-            .wait_with_extendable_limit(&round, until, Instant::now(), limit, Duration::ZERO)
+            .wait_for_cause(&round, HungNodes::Skip, limit, Duration::ZERO)
             .await;
         // Report a loss if too many nodes no longer had the key. The lease was then gone before its
         // deadline.
-        if round.too_many_rejected() {
+        if round.tally().too_many_rejected() {
             Err(ReleaseError::Expired(LossReason::Quorum))
         } else {
             Ok(())

@@ -21,6 +21,13 @@ use crate::rng::Rng;
 /// every release.
 const RELEASE_FLUSH_POLL_INTERVAL: Duration = Duration::from_micros(100);
 
+/// Whether a split round waits for nodes that are [known to hang](Nodes::lacks_only_hung_nodes).
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum HungNodes {
+    Await,
+    Skip,
+}
+
 /// All nodes of a manager, in a fixed order.
 pub(crate) struct Nodes {
     nodes: Box<[Arc<dyn Node>]>,
@@ -190,6 +197,28 @@ impl Nodes {
         )
     }
 
+    /// Waits until a round about a held lease is [decided with its
+    /// cause](WaitUntil::DecidedWithCause), and returns the limit that applied.
+    pub(crate) async fn wait_for_cause(
+        &self,
+        round: &Round,
+        hung_nodes: HungNodes,
+        limit: Duration,
+        extra: Duration,
+    ) -> Duration {
+        let started = Instant::now();
+        let until = WaitUntil::DecidedWithCause;
+        if hung_nodes == HungNodes::Skip {
+            round.wait_until(WaitUntil::DecidedOrSplit, limit).await;
+            let has_reached = round.state.lock().has_reached(until);
+            if has_reached || self.lacks_only_hung_nodes(round) {
+                return limit;
+            }
+        }
+        self.wait_with_extendable_limit(round, until, started, limit, extra)
+            .await
+    }
+
     /// Waits for the round to reach `until`, for up to `limit` after `started`, and returns the
     /// limit that actually applied.
     ///
@@ -213,13 +242,6 @@ impl Nodes {
                 || status.handshake_at.is_some_and(|at| at > started)
         };
         let left = |limit: Duration| limit.saturating_sub(started.elapsed());
-        if until == WaitUntil::DecidedUnlessHung {
-            round.wait_until(WaitUntil::DecidedOrSplit, limit).await;
-            let has_reached = round.state.lock().has_reached(until);
-            if has_reached || self.lacks_only_hung_nodes(round) {
-                return limit;
-            }
-        }
         while !round.wait_until(until, left(limit)).await && !self.lacks_only_hung_nodes(round) {
             if !extra.is_zero() && self.silent_node_statuses(round).any(needed_handshake) {
                 limit = limit.saturating_add(extra.min(CONNECT_GRACE_PERIOD));
@@ -249,7 +271,7 @@ impl Nodes {
         let is_hung = |node: NodeStatus| {
             node.silence() > self.limits.adaptive_node_timeout(node.response_time)
         };
-        round.has_quorum_voted() && self.silent_node_statuses(round).all(is_hung)
+        round.tally().has_quorum_voted() && self.silent_node_statuses(round).all(is_hung)
     }
 
     /// Returns the status of each node that has not responded in `round`.

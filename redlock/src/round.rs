@@ -220,21 +220,17 @@ impl RoundSnapshot {
         );
         let has_waited = self.tally.outcome() == VoteOutcome::Pending
             || self.has_non_expiring_keys_on_minority();
-        let error_of = |node: usize| match &self.responses[node] {
-            Some(Ok(Reply::NotHeld)) => Some(lost.clone()),
-            Some(Ok(Reply::Held {
-                remaining: None, ..
-            })) => Some(data.clone()),
-            Some(Ok(_)) => None,
-            Some(Err(error)) => Some(nodes.status(node).with_foreign_host_advice(error.clone())),
-            None if !has_waited => None,
-            None => Some(
-                nodes
-                    .status(node)
-                    .with_foreign_host_advice(nodes.timeout_error(self.limit)),
-            ),
+        let failure = |(node, name): (usize, &str)| {
+            let with_advice = |error| nodes.status(node).with_foreign_host_advice(error);
+            let error = match &self.responses[node] {
+                Some(Ok(Reply::NotHeld)) => lost.clone(),
+                Some(Ok(Reply::Held { remaining, .. })) if remaining.is_none() => data.clone(),
+                Some(Err(error)) => with_advice(error.clone()),
+                None if has_waited => with_advice(nodes.timeout_error(self.limit)),
+                Some(Ok(_)) | None => return None,
+            };
+            Some(NodeFailure::new(name, &error))
         };
-        let failure = |(node, name)| Some(NodeFailure::new(name, &error_of(node)?));
         nodes.names().enumerate().filter_map(failure).collect()
     }
 

@@ -14,7 +14,7 @@ use crate::node::{CONFIRMATION_TTL, Reply, Request};
 use crate::protocol::quorum::{VoteOutcome, quorum};
 use crate::protocol::renewal::renewal_retry_delay;
 use crate::round::nodes::HungNodes;
-use crate::round::{Round, RoundSnapshot, WaitUntil};
+use crate::round::{Round, RoundSnapshot};
 
 /// An extension that a quorum has confirmed.
 pub(super) struct Extension {
@@ -157,9 +157,7 @@ impl Lease {
         let nodes = &self.inner.nodes;
         let ttl = self.inner.state.lock().ttl;
         let limit = nodes.limits.round_timeout(ttl);
-        let snapshot = nodes
-            .wait_and_snapshot(extended, WaitUntil::Complete, limit, Duration::ZERO)
-            .await;
+        let snapshot = nodes.wait_for_all(extended, limit).await;
         let is_lost = |node: usize| matches!(snapshot.responses[node], Some(Ok(Reply::NotHeld)));
         if !(0..nodes.len()).any(is_lost) {
             return;
@@ -182,9 +180,7 @@ impl Lease {
             nodes.start_round_if(move |node| lost[node] && is_safe(node), &request)
         };
         self.record_round_for_missing_nodes(&round, is_lost);
-        let healed = nodes
-            .wait_and_snapshot(&round, WaitUntil::Complete, limit, Duration::ZERO)
-            .await;
+        let healed = nodes.wait_for_all(&round, limit).await;
         let mut replies = healed.responses.iter().flatten().flatten();
         if replies.any(|reply| *reply == Reply::Done) {
             metrics::increment_counter("redlock_heals_total", None, 1);

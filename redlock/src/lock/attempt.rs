@@ -257,14 +257,11 @@ impl Attempt<'_> {
         }
         let failed =
             |error| AttemptFailure::new(error, &snapshot, self.detect_tie(&snapshot), decision);
-        if snapshot.tally.outcome() != VoteOutcome::Won || snapshot.has_duplicate_nodes() {
-            if let Some(failure) = self.detect_duplicate_cluster(&snapshot) {
-                return Err(failure);
-            }
-            return Err(failed(self.explain_failure(&snapshot)));
-        }
-        let Some(chosen) = ChosenToken::of(snapshot.granted_tokens()) else {
-            return Err(failed(self.explain_failure(&snapshot)));
+        let is_won =
+            snapshot.tally.outcome() == VoteOutcome::Won && !snapshot.has_duplicate_nodes();
+        let Some(chosen) = ChosenToken::of(snapshot.granted_tokens()).filter(|_| is_won) else {
+            let duplicate = self.detect_duplicate_cluster(&snapshot);
+            return Err(duplicate.unwrap_or_else(|| failed(self.explain_failure(&snapshot))));
         };
         let top = chosen.token;
         // Box the next two steps, which are rare, so that they do not enlarge the future of every
@@ -367,17 +364,9 @@ impl Attempt<'_> {
             // that node could confirm our token although it is not the largest.
             _ => None,
         });
-        let limit = nodes.limits.round_timeout(self.context.options.ttl);
-        let extra = extra
-            .min(CONNECT_GRACE_PERIOD)
-            .saturating_sub(self.elapsed());
-        let recorded = nodes
-            .wait_and_snapshot(&round, WaitUntil::Decided, limit, extra)
-            .await;
-        match recorded.tally.outcome() {
-            VoteOutcome::Won => Ok(()),
-            _ => Err(self.unavailable_error(&recorded)),
-        }
+        let extra = extra.min(CONNECT_GRACE_PERIOD);
+        self.await_quorum(&round, extra.saturating_sub(self.elapsed()))
+            .await
     }
 
     /// Extends the keys on a quorum to cover a `hold_at_least` that is longer than the ttl. The
@@ -392,9 +381,15 @@ impl Attempt<'_> {
             token,
         };
         let round = nodes.start_round(|_| Some(request.clone()));
-        let limit = nodes.limits.round_timeout(ttl);
+        self.await_quorum(&round, ttl).await
+    }
+
+    /// Waits for a quorum to confirm `round`, for `extra` longer while connections come up.
+    async fn await_quorum(&self, round: &Round, extra: Duration) -> Result<(), LockError> {
+        let nodes = &self.context.shared.nodes;
+        let limit = nodes.limits.round_timeout(self.context.options.ttl);
         let snapshot = nodes
-            .wait_and_snapshot(&round, WaitUntil::Decided, limit, ttl)
+            .wait_and_snapshot(round, WaitUntil::Decided, limit, extra)
             .await;
         match snapshot.tally.outcome() {
             VoteOutcome::Won => Ok(()),

@@ -279,9 +279,7 @@ impl Redlock {
         let nodes = &self.shared.nodes;
         let max_ttl = Some(nodes.limits.max_ttl);
         let round = nodes.start_round(|_| Some(Request::Info { max_ttl }));
-        let snapshot = nodes
-            .wait_and_snapshot(&round, WaitUntil::Complete, limit, Duration::ZERO)
-            .await;
+        let snapshot = nodes.wait_for_all(&round, limit).await;
         let warning = |(node, reply)| match reply {
             Ok(Reply::Info(Some(info))) => Some(format!("{node}: {}", info.eviction_problem()?)),
             _ => None,

@@ -197,6 +197,12 @@ impl Nodes {
         )
     }
 
+    /// Waits up to `limit` for every node, with no extra time for connecting.
+    pub(crate) async fn wait_for_all(&self, round: &Round, limit: Duration) -> RoundSnapshot {
+        self.wait_and_snapshot(round, WaitUntil::Complete, limit, Duration::ZERO)
+            .await
+    }
+
     /// Waits until a round about a held lease is [decided with its
     /// cause](WaitUntil::DecidedWithCause), and returns the limit that applied.
     pub(crate) async fn wait_for_cause(

@@ -17,8 +17,8 @@ use super::{Attempt, AttemptFailure};
 use crate::clock::Moment;
 use crate::failpoint::planted;
 use crate::node::{ConnectionState, NodeStatus, Reply, Request};
+use crate::round::RoundSnapshot;
 use crate::round::tie::{NewRivals, Tie};
-use crate::round::{RoundSnapshot, WaitUntil};
 
 /// The shortest time that the remaining nodes get after a split.
 const MIN_GRACE_PERIOD: Duration = Duration::from_millis(2);
@@ -119,9 +119,7 @@ impl Attempt<'_> {
         };
         let round = nodes.start_round(|node| snapshot.has_rival_on(node).then(|| inspect.clone()));
         let limit = nodes.limits.node_timeout;
-        let found = nodes
-            .wait_and_snapshot(&round, WaitUntil::Complete, limit, Duration::ZERO)
-            .await;
+        let found = nodes.wait_for_all(&round, limit).await;
         let has_left = |reply: &Reply| match reply {
             Reply::Keys(states) => !states.iter().any(|state| tie.is_held_by_rival(state)),
             _ => false,

@@ -14,7 +14,7 @@ use crate::node::{KeyState, NodeInfo, Reply, Request, Subscriber};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::Access;
 use crate::protocol::resource::{Claim, new_lock_value};
-use crate::round::{RoundSnapshot, WaitUntil};
+use crate::round::RoundSnapshot;
 use crate::shared::Shared;
 
 /// How long the trial key lives if its release never arrives.
@@ -272,9 +272,7 @@ impl TrialLock<'_> {
         let nodes = &self.shared.nodes;
         let round = nodes.start_round(|node| is_chosen(node).then(|| request.clone()));
         let limit = nodes.limits.node_timeout;
-        nodes
-            .wait_and_snapshot(&round, WaitUntil::Complete, limit, Duration::ZERO)
-            .await
+        nodes.wait_for_all(&round, limit).await
     }
 }
 
@@ -295,8 +293,7 @@ async fn find_duplicate_nodes(
         let claim_of = |node| claims.iter().find(|(suspect, _)| *suspect == node);
         let round = nodes.start_round(|node| Some(request(&claim_of(node)?.1)));
         let limit = nodes.limits.node_timeout;
-        let waiting = nodes.wait_and_snapshot(&round, WaitUntil::Complete, limit, Duration::ZERO);
-        waiting.await.responses
+        nodes.wait_for_all(&round, limit).await.responses
     };
     ask(&|claim| Request::set_keys_without_lease(claim, ttl)).await;
     let states = ask(&|claim| Request::Inspect {

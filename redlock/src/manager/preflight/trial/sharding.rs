@@ -13,7 +13,6 @@ use crate::error::{Cause, FailureKind, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::{Access, CONNECT_GRACE_PERIOD};
 use crate::protocol::resource::Claim;
-use crate::round::WaitUntil;
 
 /// How many random keys to set, which is too many for all of them to belong to one server.
 const PROBE_KEY_COUNT: usize = 64;
@@ -155,9 +154,7 @@ impl TrialLock<'_> {
             .limits
             .node_timeout
             .saturating_add(CONNECT_GRACE_PERIOD);
-        let snapshot = nodes
-            .wait_and_snapshot(&round, WaitUntil::Complete, limit, Duration::ZERO)
-            .await;
+        let snapshot = nodes.wait_for_all(&round, limit).await;
         let (_, reply) = snapshot
             .replies(nodes)
             .nth(node)

@@ -173,6 +173,10 @@ impl Recipient for Round {
 
     fn receive(&self, node: usize, response: Response) {
         let mut state = self.state.lock();
+        debug_assert!(
+            state.responses[node].is_none(),
+            "a node responds once in a round"
+        );
         match &response {
             Ok(Reply::Held { .. } | Reply::NotHeld) => state.tally.no(),
             Ok(_) => state.tally.yes(),

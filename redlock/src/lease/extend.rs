@@ -162,6 +162,12 @@ impl Lease {
         if !(0..nodes.len()).any(is_lost) {
             return;
         }
+        debug_assert!(
+            snapshot.tally.outcome() == VoteOutcome::Won
+                || planted("heal-before-quorum")
+                || planted("quorum-over-granted"),
+            "only a lease that a quorum has extended is healed"
+        );
         let claim = &self.inner.grant.claim;
         let request = Request::Heal {
             claim: Arc::clone(claim),

@@ -217,6 +217,10 @@ impl<'a> AttemptContext<'a> {
         // before the keys expire on the nodes.
         let start = shared.nodes.clock.now();
         let claim = shared.new_claim(keys, options.access, self.owner);
+        debug_assert!(
+            plan.tokens == 1 || !claim.is_shared(),
+            "readers reserve no tokens to hand over"
+        );
         let proposal = shared.propose_token(keys, options.floor, plan.tokens);
         let round = shared.nodes.start_round(|_| {
             Some(Request::Acquire {
@@ -300,6 +304,10 @@ impl Attempt<'_> {
             holders: ClaimHolders::for_new_claim(options.access, range),
             missing_nodes: MissingNodes::from_round(&self.round, &snapshot, now),
         };
+        debug_assert!(
+            grant.deadline < self.start.after(ttl),
+            "a lease ends before its keys expire"
+        );
         Ok(Lease::new(nodes, &shared.renewals, grant, options))
     }
 
@@ -323,6 +331,10 @@ impl Attempt<'_> {
                 }
             });
             (snapshot, decision) = waiting.await;
+            debug_assert!(
+                !plan.is_non_waiting || matches!(decision, SplitDecision::WaitInFull),
+                "a request that does not wait never gives up"
+            );
         }
         if snapshot.tally.outcome() == VoteOutcome::Lost
             && let Some(until) = self.votes_needed_to_explain(&snapshot, plan)

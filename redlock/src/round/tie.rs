@@ -61,10 +61,10 @@ impl Tie {
             // The attempt is not going to wait for the missing nodes.
             VoteOutcome::Pending => 0,
         };
-        // The grants alone fall short of a quorum, so any round that passes this check has a rival.
         if grants == 0 || grants + rivals().count() + may_still_vote < nodes.quorum() {
             return None;
         }
+        debug_assert!(rivals().count() > 0, "a tie has a rival");
         if value_on_quorum(snapshot.holders().map(|(holder, _)| holder), nodes.len()).is_some() {
             return None;
         }
@@ -114,6 +114,7 @@ impl Tie {
             max_pause = max_pause.max(self.attempt_duration.saturating_mul(2));
         }
         let max_pause = max_pause.min(MAX_PAUSE);
+        debug_assert!(self.round_trip < max_pause, "a pause outlasts a round trip");
         let middle = (self.round_trip + max_pause) / 2;
         if self.goes_first {
             rng.duration_between(self.round_trip, middle)

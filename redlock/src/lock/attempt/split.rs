@@ -66,6 +66,10 @@ impl Attempt<'_> {
     /// Returns as soon as a retry is better than waiting, or all the remaining nodes hang.
     pub(super) async fn decide_after_split(&self) -> SplitDecision {
         let nodes = &self.context.shared.nodes;
+        debug_assert!(
+            self.round.tally().has_quorum_voted(),
+            "only a split is given up"
+        );
         let grace_period = (2 * self.elapsed()).max(MIN_GRACE_PERIOD);
         let is_quick = |node: NodeStatus| {
             node.connection == ConnectionState::Up

@@ -226,6 +226,10 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     /// Sends `next` and all other ready requests as one call, up to the maximum number of lock keys
     /// per call.
     fn send_batch(&mut self, mut next: Option<PendingRequest>) {
+        debug_assert!(
+            !self.replay.has_requests(),
+            "no new request overtakes a replay"
+        );
         let max_keys = self.session.limits().keys;
         if self.state.is_cluster {
             return self.send_in_lanes(next, max_keys);
@@ -349,6 +353,10 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     /// Reloads the script. This also refreshes the `INFO`, because a missing script may mean that
     /// the server has restarted.
     async fn reload_script(&mut self) -> Result<(), NodeError> {
+        debug_assert!(
+            self.in_flight.is_empty(),
+            "a replay waits for the calls in flight"
+        );
         self.replay.count_reload()?;
         self.handshake().await?;
         self.inbox.put_back(self.replay.finish());

@@ -124,16 +124,9 @@ impl Tie {
     }
 }
 
-impl RoundSnapshot {
-    /// Whether a rival has blocked the attempt on node number `node`.
-    pub(crate) fn has_rival_on(&self, node: usize) -> bool {
-        rival_value(&self.responses[node]).is_some()
-    }
-}
-
 /// Returns the value that blocked an attempt on one node. A key that never expires does not count
 /// as a rival.
-fn rival_value(response: &Option<Response>) -> Option<&[u8]> {
+pub(crate) fn rival_value(response: &Option<Response>) -> Option<&[u8]> {
     let Some(Ok(Reply::Held {
         value,
         remaining: Some(_),

@@ -8,7 +8,7 @@
 //! waiting task then records. Exclusion is not affected, because an attempt that gives up can only
 //! fail.
 
-use std::sync::Arc;
+use std::iter::zip;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -16,9 +16,9 @@ use tokio::time::sleep;
 use super::{Attempt, AttemptFailure};
 use crate::clock::Moment;
 use crate::failpoint::planted;
-use crate::node::{ConnectionState, NodeStatus, Reply, Request};
+use crate::node::{ConnectionState, KeyState, NodeStatus, Reply, Request};
 use crate::round::RoundSnapshot;
-use crate::round::tie::{NewRivals, Tie};
+use crate::round::tie::{NewRivals, Tie, rival_value};
 
 /// The shortest time that the remaining nodes get after a split.
 const MIN_GRACE_PERIOD: Duration = Duration::from_millis(2);
@@ -108,26 +108,31 @@ impl Attempt<'_> {
         let new_rivals = last_tie.map(|last_tie| tie.new_rivals_since(last_tie));
         // The same values may also belong to a rival that is waiting for the slow nodes. Keep
         // checking them, or this attempt would outlast that rival and hold up the next one.
-        !matches!(new_rivals, Some(NewRivals::None)) || self.has_rival_left(&tie, &snapshot).await
+        !matches!(new_rivals, Some(NewRivals::None))
+            || self.has_split_changed(&tie, &snapshot).await
     }
 
-    /// Reads the keys on the nodes that rejected the attempt, and returns whether the rivals of
-    /// `tie` have left one of those nodes.
-    async fn has_rival_left(&self, tie: &Tie, snapshot: &RoundSnapshot) -> bool {
+    /// Reads the quick nodes again, and returns whether one of them would now vote differently.
+    async fn has_split_changed(&self, tie: &Tie, votes: &RoundSnapshot) -> bool {
         let nodes = &self.context.shared.nodes;
-        // NOTE: do not read the marks of waiting writers. A reader that one of them has blocked
-        // must give up, or that reader and the writer would each wait for the other to
-        // leave.
-        let inspect = Request::Inspect {
-            keys: Arc::clone(self.claim.keys()),
-        };
-        let round = nodes.start_round(|node| snapshot.has_rival_on(node).then(|| inspect.clone()));
-        let limit = nodes.limits.node_timeout;
-        let found = nodes.wait_for_all(&round, limit).await;
-        let has_left = |reply: &Reply| match reply {
-            Reply::Keys(states) => !states.iter().any(|state| tie.is_held_by_rival(state)),
+        let marks = self.claim.marks();
+        let round = nodes.start_round(|node| {
+            let keys = match &votes.responses[node] {
+                vote if rival_value(vote).is_some() => [self.claim.keys(), marks].concat().into(),
+                Some(Ok(Reply::Granted { .. })) if self.claim.is_shared() => marks.into(),
+                _ => return None,
+            };
+            Some(Request::Inspect { keys })
+        });
+        let found = nodes.wait_for_all(&round, nodes.limits.node_timeout).await;
+        zip(&votes.responses, &found.responses).any(|responses| match responses {
+            // NOTE: a reader must give way to a writer's mark on a node that has granted, or that
+            // reader and the writer would each wait for the other to leave.
+            (Some(Ok(Reply::Granted { .. })), Some(Ok(Reply::Keys(marks)))) => {
+                marks.iter().any(|mark| *mark != KeyState::Free)
+            }
+            (_, Some(Ok(Reply::Keys(keys)))) => !keys.iter().any(|key| tie.is_held_by_rival(key)),
             _ => false,
-        };
-        found.responses.iter().flatten().flatten().any(has_left)
+        })
     }
 }

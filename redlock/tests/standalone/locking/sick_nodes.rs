@@ -136,3 +136,35 @@ async fn a_waiter_backs_off_behind_a_holder_whose_quorum_includes_a_distant_node
     redlock.lock("job").wait(millis(120)).await.unwrap_err();
     assert!(began.elapsed() < millis(130), "{:?}", began.elapsed());
 }
+
+/// Returns a manager whose last node is distant, and the guard of a reader. A writer that reaches
+/// only the first node waits for that reader.
+async fn marked_on_first_node(nodes: &[SimNode]) -> (Redlock, Guard) {
+    let (redlock, links) = linked_process(nodes, 1);
+    set_round_trip(&links[2..], DISTANT);
+    redlock.inspect("connect").await;
+    let reader = process(&nodes[..1], 2).lock_shared("job").await.unwrap();
+    tokio::spawn(process(&nodes[..1], 3).lock("job").wait(None));
+    sleep(SECOND).await;
+    (redlock, reader)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_passes_a_writers_mark_on_one_quick_node_through_a_distant_one() {
+    let (redlock, _reader) = marked_on_first_node(&three_nodes()).await;
+    let began = Instant::now();
+    let _guard = redlock.lock_shared("job").await.unwrap();
+    let took = began.elapsed();
+    assert!((DISTANT..DISTANT + QUICKLY).contains(&took), "{took:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_that_waits_for_a_distant_node_gives_way_to_a_writer_that_it_blocks() {
+    let nodes = three_nodes();
+    let (redlock, _reader) = marked_on_first_node(&nodes).await;
+    tokio::spawn(redlock.lock_shared("job"));
+    sleep(QUICKLY).await;
+    let writer = process(&nodes[1..2], 4);
+    assert!(writer.try_lock("job").await.unwrap_err().is_contended());
+    let _guard = writer.lock("job").wait(DISTANT / 2).await.unwrap();
+}

@@ -1,8 +1,11 @@
-//! A run is silent about a minority of hung nodes, because cron sends each line as a mail.
+//! A run is silent about hung nodes unless they affect its result, because cron sends each line as
+//! a mail.
 
-use testkit::RedisServer;
+use testkit::{Mode, Proxy, RedisServer};
 
 use crate::support::cli::{Notes, assert_status, ended, manager, output, script, stderr};
+use crate::support::users::run_with_url;
+use crate::support::{command, millis};
 
 #[tokio::test]
 async fn run_warns_of_hung_nodes_only_when_its_release_misses_the_quorum() {
@@ -39,4 +42,19 @@ async fn run_stays_silent_about_one_hung_node_whether_it_runs_or_skips_the_job()
     let skipped = output(script(&servers, &skip, "exit 3")).await;
     assert_status(&skipped, 0);
     assert_eq!(stderr(&skipped), "");
+}
+
+#[tokio::test]
+async fn a_run_that_skips_because_of_a_stale_key_names_the_node_that_is_too_slow() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    command(&servers[0], &["SET", "job", "a crashed host", "EX", "600"]).await;
+    let distant = Proxy::start(servers[2].addr()).await;
+    distant.set(Mode::Delay(millis(250)));
+    let distant = format!("redis://{}", distant.addr());
+    let urls = [servers[0].url(), servers[1].url(), distant.clone()].join(",");
+    let run = "run job --node-timeout 300ms --if-held skip --wait 0 -- echo ran";
+    let ended = run_with_url(&urls, &run.split(' ').collect::<Vec<_>>()).await;
+    let names_the_node = stderr(&ended).contains(&distant);
+    // The first attempt has extra time for connecting, so it may win.
+    assert!(names_the_node || ended.stdout == b"ran\n", "{ended:?}");
 }

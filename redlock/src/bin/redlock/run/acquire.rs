@@ -261,10 +261,7 @@ async fn acquire_unless_held(
                     return Ok(None);
                 }
                 if is_over {
-                    output.warn(&skip_without_holder_warning(
-                        target,
-                        &redlock.node_failures(),
-                    ));
+                    output.warn(&skip_without_holder_warning(redlock, target).await);
                     return Ok(None);
                 }
             }
@@ -284,7 +281,15 @@ async fn acquire_unless_held(
 
 /// Returns the warning for skipping the command when no holder is known. Every host may be skipping
 /// it for the same reason.
-fn skip_without_holder_warning(target: &LockTarget<'_>, failures: &[NodeFailure]) -> String {
+async fn skip_without_holder_warning(redlock: &Redlock, target: &LockTarget<'_>) -> String {
+    let mut failures = redlock.node_failures();
+    // A node that is connected but too slow shows up only in a request.
+    let inspection = redlock.inspect(&target.alternative_resources()[0]).await;
+    for failure in inspection.failures() {
+        if failures.iter().all(|known| known.node != failure.node) {
+            failures.push(failure);
+        }
+    }
     let label = target.label();
     let warning = format!(
         "skipping `{label}`, but no client has a majority of the nodes, so the command may not run \
@@ -293,7 +298,7 @@ fn skip_without_holder_warning(target: &LockTarget<'_>, failures: &[NodeFailure]
     if failures.is_empty() {
         return warning;
     }
-    format!("{warning}. {}", join_failures(failures))
+    format!("{warning}. {}", join_failures(&failures))
 }
 
 /// Returns the warning for waiting because too few nodes vote to form a quorum.

@@ -133,6 +133,7 @@ impl Round {
         RoundSnapshot {
             tally: state.tally,
             responses: state.responses.clone(),
+            has_waited: state.tally.outcome() == VoteOutcome::Pending,
             limit,
         }
     }
@@ -207,30 +208,27 @@ impl Recipient for Round {
 pub(crate) struct RoundSnapshot {
     pub(crate) tally: Tally,
     pub(crate) responses: Responses,
+    /// Whether the silent nodes have had their time. A round that is decided early does not wait.
+    pub(crate) has_waited: bool,
     /// How long the nodes had to respond.
     limit: Duration,
 }
 
 impl RoundSnapshot {
-    /// Returns the nodes that failed. A node that has not responded normally counts only if the
-    /// round timed out, because a round that is lost early does not wait for every node. It also
-    /// counts if a minority of nodes has a key that never expires, because the round does wait
-    /// then.
+    /// Returns the nodes that failed, including the silent ones if they have had their time.
     pub(crate) fn failures(&self, nodes: &Nodes) -> Vec<NodeFailure> {
         let lost = NodeError::new(Cause::Protocol, "the node has lost the lock");
         let data = NodeError::new(
             Cause::WrongType,
             "the key never expires, so it is not a lease",
         );
-        let has_waited = self.tally.outcome() == VoteOutcome::Pending
-            || self.has_non_expiring_keys_on_minority();
         let failure = |(node, name): (usize, &str)| {
             let with_advice = |error| nodes.status(node).with_foreign_host_advice(error);
             let error = match &self.responses[node] {
                 Some(Ok(Reply::NotHeld)) => lost.clone(),
                 Some(Ok(Reply::Held { remaining, .. })) if remaining.is_none() => data.clone(),
                 Some(Err(error)) => with_advice(error.clone()),
-                None if has_waited => with_advice(nodes.timeout_error(self.limit)),
+                None if self.has_waited => with_advice(nodes.timeout_error(self.limit)),
                 Some(Ok(_)) | None => return None,
             };
             Some(NodeFailure::new(name, &error))
@@ -295,11 +293,10 @@ impl RoundSnapshot {
         self.non_expiring_key_count() > 0 && !self.is_blocked_by_non_expiring_keys()
     }
 
-    /// Whether, because of keys that never expire, a quorum would need nodes that have failed or
-    /// not responded. In that case the request has to wait for a node to come back rather than for
-    /// a lease to end.
-    pub(crate) fn is_blocked_by_data_and_outage(&self) -> bool {
-        self.has_non_expiring_keys_on_minority() && !has_usable_quorum(&self.responses)
+    /// Whether an acquire has to wait for a node to come back, rather than for a key to go.
+    pub(crate) fn is_outage(&self) -> bool {
+        let lacks_votes = self.has_waited && !has_usable_quorum(&self.responses);
+        self.tally.too_many_failed() || (lacks_votes && !self.is_blocked_by_non_expiring_keys())
     }
 
     pub(crate) fn granted_tokens(&self) -> impl Iterator<Item = FencingToken> + Clone {

@@ -342,6 +342,13 @@ impl Attempt<'_> {
             snapshot = nodes
                 .wait_and_snapshot(round, until, limit, Duration::ZERO)
                 .await;
+            if !snapshot.tally.has_quorum_voted() && !snapshot.tally.too_many_failed() {
+                // Do not report an outage because of a node that is still connecting.
+                snapshot = round.snapshot(wait(WaitUntil::UsableQuorum).await);
+            }
+            snapshot.has_waited = true;
+        } else if !snapshot.tally.has_quorum_voted() {
+            snapshot.has_waited |= nodes.are_silent_nodes_hung(round);
         }
         (snapshot, decision)
     }

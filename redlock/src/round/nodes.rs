@@ -271,13 +271,17 @@ impl Nodes {
         limit
     }
 
-    /// Whether a quorum has voted in `round`, and each node that has not responded has been silent
-    /// for longer than its timeout. Such nodes are not worth waiting for.
+    /// Whether a quorum has voted in `round`, and the other nodes are not worth waiting for.
     pub(crate) fn lacks_only_hung_nodes(&self, round: &Round) -> bool {
+        round.tally().has_quorum_voted() && self.are_silent_nodes_hung(round)
+    }
+
+    /// Whether each node that has not responded has been silent for longer than its timeout.
+    pub(crate) fn are_silent_nodes_hung(&self, round: &Round) -> bool {
         let is_hung = |node: NodeStatus| {
             node.silence() > self.limits.adaptive_node_timeout(node.response_time)
         };
-        round.tally().has_quorum_voted() && self.silent_node_statuses(round).all(is_hung)
+        self.silent_node_statuses(round).all(is_hung)
     }
 
     /// Returns the status of each node that has not responded in `round`.

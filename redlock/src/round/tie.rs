@@ -57,9 +57,8 @@ impl Tie {
         let rivals = || snapshot.responses.iter().filter_map(rival_value);
         let may_still_vote = match snapshot.tally.outcome() {
             VoteOutcome::Won => return None,
-            VoteOutcome::Lost => nodes.len() - snapshot.tally.responded(),
-            // The attempt is not going to wait for the missing nodes.
-            VoteOutcome::Pending => 0,
+            _ if snapshot.has_waited => 0,
+            _ => nodes.len() - snapshot.tally.responded(),
         };
         if grants == 0 || grants + rivals().count() + may_still_vote < nodes.quorum() {
             return None;

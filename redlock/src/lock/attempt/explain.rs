@@ -3,7 +3,7 @@
 use super::{Attempt, AttemptContext, AttemptFailure, AttemptPlan};
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{Reply, Response};
-use crate::protocol::quorum::{VoteOutcome, value_on_quorum};
+use crate::protocol::quorum::value_on_quorum;
 use crate::protocol::resource::{READERS_FULL_MARKER, SHARED_LOCK_PREFIX, owner_of};
 use crate::round::tie::{MAX_TIE_RETRIES_WITHOUT_WAIT, NewRivals, Tie};
 use crate::round::{RoundSnapshot, WaitUntil};
@@ -76,14 +76,7 @@ impl Attempt<'_> {
     /// quorum impossible.
     pub(super) fn explain_failure(&self, snapshot: &RoundSnapshot) -> LockError {
         let held = || snapshot.holders();
-        // A silent minority is no outage. The attempt may not even have waited for it.
-        let lacks_votes =
-            snapshot.tally.outcome() == VoteOutcome::Pending && !snapshot.tally.has_quorum_voted();
-        if held().next().is_none()
-            || lacks_votes
-            || snapshot.tally.too_many_failed()
-            || snapshot.is_blocked_by_data_and_outage()
-        {
+        if held().next().is_none() || snapshot.is_outage() {
             return self.unavailable_error(snapshot);
         }
         let limits = &self.context.shared.nodes.limits;

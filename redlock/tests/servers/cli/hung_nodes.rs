@@ -58,3 +58,15 @@ async fn a_run_that_skips_because_of_a_stale_key_names_the_node_that_is_too_slow
     // The first attempt has extra time for connecting, so it may win.
     assert!(names_the_node || ended.stdout == b"ran\n", "{ended:?}");
 }
+
+#[tokio::test]
+async fn run_exits_with_69_if_the_only_node_that_responds_has_a_key() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    servers[0].kill().await.unwrap();
+    command(&servers[1], &["SET", "job", "another host", "EX", "600"]).await;
+    servers[2].pause().await.unwrap();
+    let options = ["--wait", "0", "--node-timeout", "500ms"];
+    let failed = output(script(&servers, &options, "true")).await;
+    assert_status(&failed, 69);
+    assert!(stderr(&failed).contains(&servers[2].url()), "{failed:?}");
+}

@@ -168,3 +168,39 @@ async fn a_reader_that_waits_for_a_distant_node_gives_way_to_a_writer_that_it_bl
     assert!(writer.try_lock("job").await.unwrap_err().is_contended());
     let _guard = writer.lock("job").wait(DISTANT / 2).await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_finds_a_key_reports_an_outage_if_no_quorum_responds() {
+    for (count, waits) in [(3, false), (3, true), (5, false), (5, true)] {
+        for request in REQUESTS {
+            let nodes: Vec<_> = (0..count).map(|it| SimNode::new(it.to_string())).collect();
+            let _rival = process(&nodes[1..2], 2)
+                .lock(["job", "other"])
+                .await
+                .unwrap();
+            let (redlock, links) = linked_process(&nodes, 1);
+            redlock.inspect("connect").await;
+            set_round_trip(&links[..1], FROZEN);
+            nodes[count / 2 + 1..].iter().for_each(SimNode::stop);
+            let request = request(&redlock);
+            let request = if waits { request.wait(SECOND) } else { request };
+            let error = request.await.unwrap_err();
+            let names_the_node = error.to_string().contains("0: timeout");
+            assert!(
+                !error.is_contended() && names_the_node,
+                "{count}, {waits}: {error}"
+            );
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_process_finds_the_holder_through_a_distant_node_that_is_still_connecting() {
+    let nodes = three_nodes();
+    let _holder = process(&nodes, 2).lock("job").await.unwrap();
+    nodes[0].stop();
+    let (redlock, links) = linked_process(&nodes, 1);
+    set_round_trip(&links[2..], DISTANT);
+    let error = redlock.try_lock("job").await.unwrap_err();
+    assert!(error.to_string().contains("held by process 2"), "{error}");
+}

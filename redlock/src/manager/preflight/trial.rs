@@ -71,7 +71,7 @@ impl TrialLock<'_> {
         trial.fail_duplicate_nodes(reports).await;
         trial.lock_and_release().await;
         trial.find_forbidden_keys().await;
-        trial.fail_sharding_proxies().await;
+        trial.fail_sharding_proxies(reports).await;
         for (node, failure) in failed_shards {
             let outcome = &mut trial.outcomes[node];
             if matches!(

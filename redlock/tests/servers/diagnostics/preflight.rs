@@ -9,8 +9,10 @@ use std::time::Instant;
 use redlock::Redlock;
 use testkit::{Delivery, PATIENCE, Proxy, RedisCluster, RedisServer, eventually};
 
+use crate::support::full_node::fill;
 use crate::support::{
-    NODE_TIMEOUT, SECOND, builder_for, command, connected, logs, millis, unguarded, warm_up,
+    NODE_TIMEOUT, SECOND, builder_for, command, connected, logs, millis, scripts_run, unguarded,
+    warm_up,
 };
 
 #[tokio::test]
@@ -159,4 +161,16 @@ async fn preflight_always_finds_a_sharding_proxy_to_which_the_client_sends_share
         let preflight = builder.build().unwrap().preflight().await;
         assert!(preflight.has_sharding_proxy(), "{preflight}");
     }
+}
+
+#[tokio::test]
+async fn preflight_does_not_keep_probing_a_full_server_for_sharding() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = connected(&servers).await;
+    fill(&servers[0]).await;
+    let before = scripts_run(&servers[0]).await;
+    let preflight = redlock.preflight().await;
+    assert!(!preflight.has_quorum(), "{preflight}");
+    let calls = scripts_run(&servers[0]).await - before;
+    assert!(calls < 12, "{calls} calls");
 }

@@ -9,6 +9,7 @@ use tempfile::TempDir;
 use testkit::{Mode, PATIENCE, Port, Process, Proxy, RedisServer, Reply, Restart};
 
 use crate::support::cli::{assert_status, stdout};
+use crate::support::full_node::fill;
 use crate::support::users::run_with_url;
 use crate::support::{
     LONG_TTL, SECOND, command, connected, lock_keys, millis, scripts_run, unguarded,
@@ -162,10 +163,12 @@ async fn preflight_fails_behind_a_twemproxy_that_picks_its_servers_at_random() {
 }
 
 #[tokio::test]
-async fn preflight_fails_behind_a_sharding_twemproxy_with_a_server_that_is_down() {
+async fn preflight_fails_behind_a_sharding_twemproxy_with_a_server_that_is_full_or_down() {
     let servers = three_servers_with_the_script().await;
     let proxy = Twemproxy::before(&servers).await;
     let before_two = Twemproxy::before(&servers[..2]).await;
+    fill(&servers[1]).await;
+    before_two.assert_preflight_names_sharding().await;
     servers[1].kill().await.unwrap();
     proxy.assert_preflight_names_sharding().await;
     before_two.assert_preflight_names_sharding().await;

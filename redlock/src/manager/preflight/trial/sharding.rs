@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::{TrialLock, TrialResult, random_key};
+use super::{InfoResult, TrialLock, TrialResult, random_key};
 use crate::error::{Cause, FailureKind, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::{Access, CONNECT_GRACE_PERIOD};
@@ -25,18 +25,18 @@ const SHARDING_MESSAGE: &str = "the node is a proxy that shards keys over severa
     lock on several names can have two holders; a proxy must front a single server";
 
 impl TrialLock<'_> {
-    /// Marks a node as failed if it is a proxy that shards, or fails before that is
-    /// clear.
-    pub(super) async fn fail_sharding_proxies(&mut self) {
+    /// Marks a node as failed if it is a proxy that shards, or fails before that is clear.
+    pub(super) async fn fail_sharding_proxies(&mut self, reports: &[InfoResult]) {
         let nodes = &self.shared.nodes;
         let probe = async |node: usize| {
+            let info = reports[node].as_ref().ok()?.as_ref();
+            let may_be_proxy = info.is_none_or(|info| info.run_id.is_none() || info.cluster);
             let is_suspect = match &self.outcomes[node] {
                 TrialResult::Locked | TrialResult::LockedWithoutNotice => true,
                 // A proxy seems slow while the client keeps reloading the script, and not ready if
                 // the trial's key belongs to a server that is down.
-                TrialResult::Failed(failure) => {
-                    matches!(failure.cause, Cause::Timeout | Cause::NotReady)
-                }
+                TrialResult::Failed(failure) if failure.cause == Cause::NotReady => may_be_proxy,
+                TrialResult::Failed(failure) => failure.cause == Cause::Timeout,
                 _ => false,
             };
             let is_whole_cluster = nodes.status(node).hides_restarts;

@@ -1,5 +1,6 @@
 //! A tie: clients that ask at the same moment split the nodes, so that none of them gets a quorum.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::RoundSnapshot;
@@ -29,19 +30,11 @@ pub(crate) struct Tie {
     /// for a slow node.
     attempt_duration: Duration,
     /// The values that blocked the attempt.
-    rivals: Vec<Vec<u8>>,
+    rivals: BTreeSet<Vec<u8>>,
     /// Whether the attempt's own value sorts before all of the rivals' values. Values end in
     /// random bytes, so comparing them backwards works like a coin toss on which both rivals
     /// agree.
     goes_first: bool,
-}
-
-/// How many of the values that blocked an attempt are new since the previous tie. A rival uses a
-/// new value for every attempt, whereas a holder keeps the same one.
-pub(crate) enum NewRivals {
-    None,
-    Some,
-    All,
 }
 
 impl Tie {
@@ -84,18 +77,17 @@ impl Tie {
         let KeyState::Held { value, .. } = state else {
             return false;
         };
-        last_holder_value(value).is_some_and(|value| self.rivals.iter().any(|rival| rival == value))
+        last_holder_value(value).is_some_and(|value| self.rivals.contains(value))
     }
 
-    pub(crate) fn new_rivals_since(&self, earlier: &Self) -> NewRivals {
-        let is_new = |value| !earlier.rivals.contains(value);
-        if self.rivals.iter().all(is_new) {
-            NewRivals::All
-        } else if self.rivals.iter().any(is_new) {
-            NewRivals::Some
-        } else {
-            NewRivals::None
-        }
+    /// Whether all values of this tie have also caused the `earlier` one. A rival uses a new value
+    /// for every attempt, whereas a holder keeps the same one.
+    pub(crate) fn repeats(&self, earlier: &Self) -> bool {
+        self.rivals.is_subset(&earlier.rivals)
+    }
+
+    pub(crate) fn has_only_new_rivals(&self, earlier: &Self) -> bool {
+        self.rivals.is_disjoint(&earlier.rivals)
     }
 
     /// Returns how long to pause after this tie, given the number of `earlier_ties`.

@@ -5,7 +5,7 @@ use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{Reply, Response};
 use crate::protocol::quorum::value_on_quorum;
 use crate::protocol::resource::{READERS_FULL_MARKER, SHARED_LOCK_PREFIX, owner_of};
-use crate::round::tie::{MAX_TIE_RETRIES_WITHOUT_WAIT, NewRivals, Tie};
+use crate::round::tie::{MAX_TIE_RETRIES_WITHOUT_WAIT, Tie};
 use crate::round::{RoundSnapshot, WaitUntil};
 
 impl AttemptContext<'_> {
@@ -19,28 +19,25 @@ impl AttemptContext<'_> {
         let Some(tie) = &failure.retry_hints.tie else {
             return;
         };
-        match tie.new_rivals_since(earlier) {
-            // The same values blocked both attempts. Their client either holds the lock, or is
-            // still trying and will find it free.
-            NewRivals::None => failure.retry_hints.tie = None,
-            // A holder may be among the rivals, so the error stays as it is.
-            NewRivals::Some => {}
-            NewRivals::All => {
-                failure.error = LockError::Contended {
-                    resource: self.name.to_owned(),
-                    // Suggest the pause that would come next if the retries went on.
-                    retry_after: tie
-                        .pause_before_retry(MAX_TIE_RETRIES_WITHOUT_WAIT, &self.shared.nodes.rng),
-                    holder: None,
-                    has_several_names: self.keys.len() > 1,
-                    is_shared: false,
-                    is_own: false,
-                    is_tie: true,
-                    may_be_waiting_writer: false,
-                    never_expires: false,
-                    too_many_readers: false,
-                };
-            }
+        if tie.repeats(earlier) {
+            // The rival either holds the lock, or is still trying and will find it free.
+            failure.retry_hints.tie = None;
+        } else if tie.has_only_new_rivals(earlier) {
+            // No holder can be among the rivals, so the error must not claim one.
+            failure.error = LockError::Contended {
+                resource: self.name.to_owned(),
+                // Suggest the pause that would come next if the retries went on.
+                retry_after: tie
+                    .pause_before_retry(MAX_TIE_RETRIES_WITHOUT_WAIT, &self.shared.nodes.rng),
+                holder: None,
+                has_several_names: self.keys.len() > 1,
+                is_shared: false,
+                is_own: false,
+                is_tie: true,
+                may_be_waiting_writer: false,
+                never_expires: false,
+                too_many_readers: false,
+            };
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::clock::Moment;
 use crate::failpoint::planted;
 use crate::node::{ConnectionState, KeyState, NodeStatus, Reply, Request};
 use crate::round::RoundSnapshot;
-use crate::round::tie::{NewRivals, Tie, rival_value};
+use crate::round::tie::{Tie, rival_value};
 
 /// The shortest time that the remaining nodes get after a split.
 const MIN_GRACE_PERIOD: Duration = Duration::from_millis(2);
@@ -105,11 +105,10 @@ impl Attempt<'_> {
             return false;
         };
         let last_tie = self.context.history.and_then(|ties| ties.last_tie.as_ref());
-        let new_rivals = last_tie.map(|last_tie| tie.new_rivals_since(last_tie));
+        let is_repeated = last_tie.is_some_and(|last_tie| tie.repeats(last_tie));
         // The same values may also belong to a rival that is waiting for the slow nodes. Keep
         // checking them, or this attempt would outlast that rival and hold up the next one.
-        !matches!(new_rivals, Some(NewRivals::None))
-            || self.has_split_changed(&tie, &snapshot).await
+        !is_repeated || self.has_split_changed(&tie, &snapshot).await
     }
 
     /// Reads the quick nodes again, and returns whether one of them would now vote differently.

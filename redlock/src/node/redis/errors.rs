@@ -94,14 +94,24 @@ const TEMPORARY_ERROR_TEXTS: [&str; 3] = [
 ];
 
 /// How twemproxy says that it cannot reach its server, after the code `ERR`.
-const PROXY_OUTAGE_TEXTS: [&str; 6] = [
+const PROXY_OUTAGE_TEXTS: [&str; 10] = [
     "connection refused",
     "connection reset",
     "connection timed out",
     "broken pipe",
     "no route to host",
     "host is down",
+    "host is unreachable",
+    "network is unreachable",
+    "network unreachable",
+    "operation timed out",
 ];
+
+fn is_twemproxy_outage(error: &RedisError) -> bool {
+    // If its server closes the connection, twemproxy has no system error to report.
+    let has_no_reason = error.detail() == Some("unknown");
+    error.code() == Some("ERR") && (has_no_reason || mentions_any(error, &PROXY_OUTAGE_TEXTS))
+}
 
 /// Lasting rejections: the server or a proxy lacks a command, or lacks the database that the URL
 /// names.
@@ -128,9 +138,7 @@ pub(super) fn cause_of_error(error: &RedisError) -> Cause {
     match error.code().and_then(cause_of_code) {
         Some(cause) => cause,
         None if mentions_any(error, &TEMPORARY_ERROR_TEXTS) => Cause::NotReady,
-        None if error.code() == Some("ERR") && mentions_any(error, &PROXY_OUTAGE_TEXTS) => {
-            Cause::NotReady
-        }
+        None if is_twemproxy_outage(error) => Cause::NotReady,
         None if error.kind() == ErrorKind::AuthenticationFailed => Cause::Auth,
         None if error.is_timeout() => Cause::Timeout,
         None if error.is_io_error() || error.is_connection_refusal() => Cause::Refused,
@@ -390,9 +398,14 @@ mod tests {
             // Envoy sends these two.
             "no upstream host",
             "upstream failure",
-            // twemproxy sends these two.
+            // twemproxy sends the rest.
             "ERR Connection refused",
             "ERR Connection timed out",
+            "ERR Host is unreachable",
+            "ERR Network is unreachable",
+            "ERR Network unreachable",
+            "ERR Operation timed out",
+            "ERR unknown",
         ] {
             assert_eq!(understood(response), (Cause::NotReady, false), "{response}");
         }

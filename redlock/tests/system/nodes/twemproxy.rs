@@ -1,12 +1,15 @@
 //! Locks through twemproxy, which closes the connection at `HELLO`, `SCRIPT`, `INFO` and
 //! `SUBSCRIBE`.
 
+use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
 use futures_util::future::join_all;
 use redlock::{Cause, Guard, LockError, Redlock};
 use tempfile::TempDir;
-use testkit::{Mode, PATIENCE, Port, Process, Proxy, RedisServer, Reply, Restart};
+use testkit::{
+    Delivery, Direction, Mode, PATIENCE, Port, Process, Proxy, RedisServer, Reply, Restart,
+};
 
 use crate::support::cli::{assert_status, stdout};
 use crate::support::full_node::fill;
@@ -29,6 +32,10 @@ impl Twemproxy {
     }
 
     async fn with_distribution(servers: &[RedisServer], distribution: &str) -> Self {
+        Self::start(servers.iter().map(RedisServer::addr), distribution).await
+    }
+
+    async fn start(servers: impl IntoIterator<Item = SocketAddr>, distribution: &str) -> Self {
         let (port, statistics) = (Port::draw().unwrap(), Port::draw().unwrap());
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("nutcracker.yml");
@@ -36,9 +43,9 @@ impl Twemproxy {
         let mut settings = format!(
             "locks:\n  listen: {listen}\n  redis: true\n  distribution: {distribution}\n  servers:\n"
         );
-        for (number, server) in servers.iter().enumerate() {
+        for (number, server) in servers.into_iter().enumerate() {
             // With a name, the server gets the same keys on any port.
-            settings += &format!("   - {}:1 server{number}\n", server.addr());
+            settings += &format!("   - {server}:1 server{number}\n");
         }
         std::fs::write(&file, settings).unwrap();
         // Debian installs it outside the path of ordinary users.
@@ -261,4 +268,25 @@ async fn locks_work_again_when_the_server_behind_twemproxy_is_back() {
     .await;
     server.restart(Restart::Empty).await.unwrap();
     redlock.lock("job").await.unwrap().release().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_server_that_closes_its_connections_to_twemproxy_counts_as_an_outage() {
+    let server = RedisServer::start().await.unwrap();
+    let closing = Proxy::with_hook(server.addr(), |direction, bytes| {
+        if direction == Direction::Requests {
+            return Delivery::Whole;
+        }
+        bytes.clear();
+        Delivery::ThenClose
+    });
+    let closing = closing.await;
+    let proxy = Twemproxy::start([closing.addr()], "ketama").await;
+    let preflight = proxy.client().preflight().await;
+    assert_eq!(
+        preflight.nodes[0].ineligible,
+        Some(Cause::NotReady),
+        "{preflight}"
+    );
+    assert!(!preflight.to_string().contains("~redlock:*"), "{preflight}");
 }

@@ -326,7 +326,9 @@ impl SettingsError {
 
     /// An error about the lock nodes. Shows no passwords.
     pub fn of_nodes(nodes: &[String], reason: impl fmt::Display) -> Self {
-        let reason = format!("{reason}. A list has the form redis://host:port,redis://host:port");
+        let reason = format!(
+            "{reason}. A list has the form redis://host:port,redis://host:port, with rediss for TLS"
+        );
         Self::new("REDLOCK_NODES", mask_urls(&nodes.join(",")), reason)
     }
 }

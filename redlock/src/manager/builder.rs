@@ -93,9 +93,9 @@ impl Builder {
     ///
     /// | node | URL | feature |
     /// |---|---|---|
-    /// | a single server | `redis://[user:password@]host[:port][/db]` or `unix:///path` | |
-    /// | a whole cluster | `redis+cluster://[user:password@]host[:port][,host[:port]…]` | `cluster` |
-    /// | a primary managed by Sentinel | `redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/db][?sentinel_username=…&sentinel_password=…]` | `sentinel` |
+    /// | a single server | `redis://[[user]:password@]host[:port][/db]` or `unix:///path` | |
+    /// | a whole cluster | `redis+cluster://[[user]:password@]host[:port][,host[:port]…]` | `cluster` |
+    /// | a primary managed by Sentinel | `redis+sentinel://[[user]:password@]host[:port][,host[:port]…]/service[/db][?sentinel_username=…&sentinel_password=…]` | `sentinel` |
     /// | any of these over TLS | `rediss` in place of `redis` | `tls` |
     ///
     /// A cluster requires [`RestartGuard::Off`].

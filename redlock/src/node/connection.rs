@@ -169,9 +169,10 @@ impl<S: Session + 'static> Connection<S> {
     #[cfg(feature = "redis")]
     pub(crate) fn open_extra_session(
         &self,
+        progress: ConnectProgress,
     ) -> impl Future<Output = Result<S, NodeError>> + Send + use<S> {
         let transport = Arc::clone(&self.transport);
-        async move { (transport.connect)(ConnectProgress::new()).await }
+        async move { (transport.connect)(progress).await }
     }
 
     /// Queues `request`, or rejects it immediately if the backlog is full.

@@ -1,5 +1,6 @@
 //! The node that is a Redis server.
 
+mod advice;
 mod call;
 mod cluster;
 mod dial;
@@ -35,6 +36,7 @@ use futures_util::{FutureExt as _, TryFutureExt as _};
 use redis::aio::ConnectionLike;
 use redis::{Client, Cmd, ConnectionInfo, RedisResult, Value};
 
+use self::advice::ServerRole;
 use self::dial::Dialer;
 pub use self::script::script;
 use self::session::RedisSession;
@@ -202,7 +204,8 @@ impl RedisNode {
         let name = url::node_name(info.addr());
         Self::new(name, false, dialer, move |dialer, progress| {
             let info = info.clone();
-            async move { RedisSession::open(&dialer, &info, &progress).await }.boxed()
+            async move { RedisSession::open(&dialer, &info, ServerRole::Plain, &progress).await }
+                .boxed()
         })
     }
 
@@ -227,7 +230,8 @@ impl RedisNode {
                 let finding = run_factory_on_blocking_thread(&find, &threads, &progress);
                 Box::pin(async move {
                     let client = finding.await?;
-                    RedisSession::open(&dialer, client.get_connection_info(), &progress).await
+                    let info = client.get_connection_info();
+                    RedisSession::open(&dialer, info, ServerRole::Plain, &progress).await
                 })
             },
         )
@@ -303,7 +307,10 @@ impl RedisNode {
     /// `redlock` command.
     #[doc(hidden)]
     pub async fn query(&self, command: Cmd) -> Result<Value, NodeError> {
-        let session = self.connection.open_extra_session().await?;
+        let session = self
+            .connection
+            .open_extra_session(ConnectProgress::new())
+            .await?;
         session.query(command).await
     }
 
@@ -385,12 +392,9 @@ impl Node for RedisNode {
         prefix: &str,
         step_timeout: Duration,
     ) -> BoxFuture<'static, Result<Vec<String>, NodeError>> {
-        scan::list_held_keys(
-            self.connection.open_extra_session(),
-            prefix.to_owned(),
-            step_timeout,
-        )
-        .boxed()
+        let progress = ConnectProgress::new();
+        let opening = self.connection.open_extra_session(progress.clone());
+        scan::list_held_keys(opening, progress, prefix.to_owned(), step_timeout).boxed()
     }
 
     fn status(&self) -> NodeStatus {

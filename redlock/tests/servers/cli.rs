@@ -6,6 +6,7 @@ mod data;
 mod documents;
 mod eviction;
 mod failovers;
+mod first_contact;
 mod hung_nodes;
 mod inspect;
 mod list_and_watch;

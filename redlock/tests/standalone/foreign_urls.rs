@@ -96,8 +96,8 @@ fn an_ignored_url_parameter_is_logged_once_as_a_warning() {
 
 #[test]
 fn url_formats_of_other_clients_are_rejected_with_the_supported_format() {
-    const SENTINEL: &str = "write redis+sentinel://[user:password@]host";
-    const CLUSTER: &str = "write redis+cluster://[user:password@]host";
+    const SENTINEL: &str = "write redis+sentinel://[[user]:password@]host";
+    const CLUSTER: &str = "write redis+cluster://[[user]:password@]host";
     for (url, ours) in [
         ("redis-sentinel://a:1,b:2/0#name", SENTINEL),
         ("rediss-sentinel://a/0#name", SENTINEL),
@@ -109,8 +109,38 @@ fn url_formats_of_other_clients_are_rejected_with_the_supported_format() {
         ("rediscluster://a:1", CLUSTER),
         ("valkey://a:1,b:2", "redis+cluster://"),
         ("redis://a:1;redis://b:2", "redis://a,redis://b"),
+        (
+            "host:6380,password=KEY,ssl=True",
+            "write rediss://:***@host:6380 ",
+        ),
+        (
+            "host, user=me, password=KEY, defaultDatabase=3",
+            "write redis://USER:***@host:6379/3 ",
+        ),
+        ("host,ssl=true", "write rediss://host:6380"),
+        ("a:1,b:2,ssl=true", "rediss+cluster://"),
+        ("a:1,serviceName=locks,password=KEY", "redis+sentinel://"),
     ] {
         assert!(rejection(url).contains(ours), "{}", rejection(url));
+    }
+}
+
+#[test]
+fn advice_about_a_url_with_tls_keeps_tls() {
+    let urls = [
+        "rediss://host:port",
+        "rediss://host/five",
+        "rediss://a rediss://b",
+        "rediss+cluster://a/3",
+        "rediss+sentinel://a",
+        "REDIS_URL=rediss://host",
+        "REDIS_URL: rediss://host",
+    ];
+    let warnings = ["password=1", "master_name=a"]
+        .map(|query| warning(&format!("rediss://host?{query}")).unwrap());
+    for advice in urls.map(rejection).into_iter().chain(warnings) {
+        let drops_tls = advice.contains("redis://") || advice.contains("redis+");
+        assert!(advice.contains(" rediss") && !drops_tls, "{advice}");
     }
 }
 
@@ -129,6 +159,10 @@ fn messages_about_urls_of_other_clients_never_show_the_password() {
             "redis-sentinel://PW@a:1,b:2/0#name",
             "sentinel://:PW@a:1;sentinel://:PW@b:2",
             "valkey+cluster://me:PW@a:1,b:2",
+            "redis://PW@host:port",
+            "host:6380,password=PW,ssl=True",
+            "host,Password=PW",
+            "redis-cli -h host -a PW",
         ] {
             let url = template.replace("PW", &password);
             let shown = match RedisNode::open(&url) {

@@ -65,7 +65,7 @@ fn an_invalid_cluster_or_sentinel_url_is_rejected_with_the_expected_format() {
         let (kind, _) = url.split_once(':').unwrap();
         assert!(error.contains(mistake), "{url}: {error}");
         assert!(
-            error.contains(&format!("expected redis+{kind}://[user")),
+            error.contains(&format!("expected redis+{kind}://[[user]")),
             "{error}"
         );
     }

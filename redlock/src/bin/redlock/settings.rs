@@ -74,12 +74,6 @@ impl NodeUrls {
     /// Returns the nodes, in the order given.
     pub(crate) fn open_nodes(&self, options: &NodeOptions) -> Result<Vec<RedisNode>, FatalError> {
         let certificates = read_certificates(options)?;
-        if certificates.is_some() && !self.list.iter().any(|url| has_tls(url)) {
-            return Err(FatalError::usage(format!(
-                "{}: no URL starts with rediss://, so --cacert and --cert would have no effect",
-                self.source
-            )));
-        }
         let files = TlsFiles {
             cacert: options.cacert.clone(),
             cert: options.cert.clone(),
@@ -92,7 +86,14 @@ impl NodeUrls {
             _ => RedisNode::open(url),
         };
         let nodes: Result<_, _> = self.list.iter().map(open).collect();
-        nodes.map_err(|error| self.usage_error(&error, options))
+        let nodes = nodes.map_err(|error| self.usage_error(&error, options))?;
+        if certificates.is_some() && !self.list.iter().any(|url| has_tls(url)) {
+            return Err(FatalError::usage(format!(
+                "{}: no URL starts with rediss://, so --cacert and --cert would have no effect",
+                self.source
+            )));
+        }
+        Ok(nodes)
     }
 
     /// Builds a lock manager that only observes, and so has no effect on other clients.
@@ -207,7 +208,7 @@ pub(crate) fn may_have_password(text: &str) -> bool {
     let has_parameter = text
         .split_once("://")
         .is_some_and(|(_, rest)| rest.contains('='));
-    text.contains('@') || has_parameter || text.contains("password=")
+    text.contains('@') || has_parameter || text.to_ascii_lowercase().contains("password=")
 }
 
 /// Whether `text` is the content of a PEM file, which may be a private key.

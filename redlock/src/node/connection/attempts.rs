@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::spares::SpareConnections;
 use super::transport::ReadyConnection;
 use super::{ConnectProgress, Session, Transport};
-use crate::error::{Cause, NodeError};
+use crate::error::NodeError;
 
 /// How long an attempt to connect may take before it counts as failed, unless the node timeout is
 /// longer.
@@ -65,11 +65,7 @@ impl<S: Session + 'static> ConnectAttempts<S> {
                 };
                 self.slow.spawn(continued);
             }
-            let detail = format!(
-                "no connection within {limit:?}: {}",
-                progress.describe_slowest()
-            );
-            return Err(NodeError::unsent(Cause::Timeout, detail));
+            return Err(progress.timeout_error(limit));
         };
         if result.is_ok() {
             // This attempt has connected, so an earlier attempt that still runs in `slow` is no

@@ -7,6 +7,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use crate::error::{Cause, NodeError};
+
 /// A step of connecting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConnectStep {
@@ -39,6 +41,8 @@ struct StepTimes {
     longest: Duration,
     /// What the current step is waiting for, if known.
     explanation: Option<String>,
+    /// The advice for servers that never respond, if the connection lacks TLS.
+    tls_advice: Option<String>,
 }
 
 impl ConnectProgress {
@@ -49,6 +53,7 @@ impl ConnectProgress {
             slowest: ConnectStep::Socket,
             longest: Duration::ZERO,
             explanation: None,
+            tls_advice: None,
         })))
     }
 
@@ -71,6 +76,10 @@ impl ConnectProgress {
         self.0.lock().explanation = Some(explanation);
     }
 
+    pub(crate) fn set_tls_advice(&self, advice: Option<String>) {
+        self.0.lock().tls_advice = advice;
+    }
+
     pub(crate) fn current(&self) -> ConnectStep {
         self.0.lock().current
     }
@@ -82,7 +91,23 @@ impl ConnectProgress {
             return record.slowest.to_string();
         }
         let explanation = record.explanation.clone();
-        explanation.unwrap_or_else(|| record.current.to_string())
+        explanation.unwrap_or_else(|| match (record.current, &record.tls_advice) {
+            (
+                step @ (ConnectStep::Lookup | ConnectStep::Socket | ConnectStep::FirstResponse),
+                _,
+            )
+            | (step, None) => step.to_string(),
+            (step, Some(advice)) => format!("{step}; {advice}"),
+        })
+    }
+
+    /// Returns the error for an attempt that has not connected within `limit`.
+    pub(crate) fn timeout_error(&self, limit: Duration) -> NodeError {
+        let detail = format!(
+            "no connection within {limit:?}: {}",
+            self.describe_slowest()
+        );
+        NodeError::unsent(Cause::Timeout, detail)
     }
 }
 
@@ -96,12 +121,10 @@ impl fmt::Display for ConnectStep {
             Self::Lookup => "the host name lookup is slow",
             Self::Socket => "the host does not accept the connection",
             #[cfg(feature = "tls-no-provider")]
-            Self::TlsHandshake => {
-                "the TLS handshake is slow; if the port has no TLS, write redis://"
-            }
+            Self::TlsHandshake => "the TLS handshake is slow; rediss:// needs a port with TLS",
             #[cfg(feature = "tls-no-provider")]
             Self::Delegated => {
-                "the TLS connection or the login is slow; if the port has no TLS, write redis://"
+                "the TLS connection or the login is slow; rediss:// needs a port with TLS"
             }
             Self::Login => "the server does not respond to the login",
             Self::FirstResponse => "the server does not respond to the first commands",

@@ -4,6 +4,7 @@
 
 use redis::{ConnectionAddr, ErrorKind, RedisError};
 
+use super::advice::ServerRole;
 use super::url::without_secret;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{CallError, ConnectStep};
@@ -215,8 +216,8 @@ const TRUST_CA_ADVICE: &str = "pass the server's CA certificate in SSL_CERT_FILE
     (`RedisNode::open_with_tls`); `#insecure` at the end of the URL skips the check";
 const CLIENT_CERTIFICATE_ADVICE: &str = "the server requires a client certificate that it trusts; \
     pass --cert and --key (`RedisNode::open_with_tls`)";
-const PLAIN_URL_ADVICE: &str = "if the port has no TLS, write redis://";
-const TLS_URL_ADVICE: &str = "if the port expects TLS, write rediss://";
+/// NOTE: do not advise `redis://`, which would send the password in plain text.
+const TLS_PORT_ADVICE: &str = "rediss:// needs a port with TLS";
 
 const CERTIFICATE_NAME_MISMATCH_TEXT: &str = "not valid for name";
 
@@ -230,7 +231,7 @@ const TLS_ADVICE_BY_TEXT: [(&str, &str); 8] = [
     ("alert: CertificateRequired", CLIENT_CERTIFICATE_ADVICE),
     ("alert: BadCertificate", CLIENT_CERTIFICATE_ADVICE),
     ("alert: UnknownCA", CLIENT_CERTIFICATE_ADVICE),
-    ("received corrupt message", PLAIN_URL_ADVICE),
+    ("received corrupt message", TLS_PORT_ADVICE),
 ];
 
 /// Returns `failure` marked as lasting, if `error` shows that connecting requires different
@@ -246,18 +247,29 @@ fn as_settings_error(failure: &NodeError, error: &RedisError) -> Option<NodeErro
     Some(failure.clone().with_advice(advice).into_lasting())
 }
 
+/// Whether the login is wrong or missing, as opposed to a permission.
+fn is_login_rejected(error: &RedisError) -> bool {
+    matches!(error.code(), Some("NOAUTH" | "WRONGPASS"))
+        // The redis crate gives every rejection of `AUTH` this kind, even a temporary one.
+        || (error.kind() == ErrorKind::AuthenticationFailed && cause_of_error(error) != Cause::NotReady)
+}
+
 /// Adds advice to `failure`, which was converted from an `error` during `step` of connecting to
 /// `address`.
 pub(super) fn with_connect_advice(
     failure: NodeError,
     error: &RedisError,
     step: ConnectStep,
+    role: ServerRole,
     address: &ConnectionAddr,
 ) -> NodeError {
     // Recognise a missing permission by its text, because the redis crate drops the error code when
     // the server rejects `SELECT`.
     if error.to_string().contains("no permissions") {
         return NodeError::unsent(Cause::Auth, failure.detail());
+    }
+    if is_login_rejected(error) {
+        return failure.with_advice(&role.login_advice(address));
     }
     // Give no advice about TLS if a response was cut off. The server has begun to respond, so the
     // URL's scheme is right.
@@ -268,12 +280,15 @@ pub(super) fn with_connect_advice(
         return failure;
     }
     let was_cut = error.is_io_error() || error.kind() == ErrorKind::Parse;
+    if was_cut
+        && step == ConnectStep::Login
+        && let Some(advice) = role.tls_advice(address)
+    {
+        return failure.with_advice(&advice);
+    }
     match (address, step) {
-        (ConnectionAddr::Tcp(..), ConnectStep::Login) if was_cut => {
-            failure.with_advice(TLS_URL_ADVICE)
-        }
         #[cfg(feature = "tls-no-provider")]
-        (_, ConnectStep::TlsHandshake) if was_cut => failure.with_advice(PLAIN_URL_ADVICE),
+        (_, ConnectStep::TlsHandshake) if was_cut => failure.with_advice(TLS_PORT_ADVICE),
         (ConnectionAddr::TcpTls { .. }, ConnectStep::Login) if error.is_io_error() => {
             failure.with_advice("the server may require a client certificate")
         }
@@ -298,15 +313,17 @@ fn is_tls_to_ip_address(address: &ConnectionAddr) -> bool {
 /// Converts an error from connecting to a cluster's `host`, or from asking it for its slots.
 #[cfg(feature = "cluster")]
 pub(super) fn cluster_connect_error(error: &RedisError, host: &redis::ConnectionInfo) -> NodeError {
-    // The redis crate gives every rejection of `AUTH` this kind, even a temporary one.
-    if error.kind() == ErrorKind::AuthenticationFailed && cause_of_error(error) != Cause::NotReady {
-        return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password");
+    if is_login_rejected(error) {
+        return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password")
+            .with_advice(&ServerRole::ClusterHost.login_advice(host.addr()));
     }
     let failure =
         to_redacted_node_error(error, host.redis_settings().password(), true).into_unsent();
     if mentions_any(error, &NOT_A_CLUSTER_TEXTS) {
-        let advice = "the server is not part of a cluster; for a plain server write redis://";
-        return failure.with_advice(advice).into_lasting();
+        let scheme = super::advice::plain_scheme(host.addr());
+        let advice =
+            format!("the server is not part of a cluster; for a plain server write {scheme}://");
+        return failure.with_advice(&advice).into_lasting();
     }
     // Search the text of `error`, not of `failure`, in which the password is masked. A short
     // password such as `pass` may occur in the phrases that we look for, and masking would break
@@ -321,10 +338,8 @@ pub(super) fn cluster_connect_error(error: &RedisError, host: &redis::Connection
     let was_cut = ["reset by peer", "broken pipe"]
         .iter()
         .any(|phrase| text.contains(phrase));
-    match host.addr() {
-        ConnectionAddr::Tcp(..) if was_cut => {
-            failure.with_advice("if the port expects TLS, write rediss+cluster://")
-        }
+    match ServerRole::ClusterHost.tls_advice(host.addr()) {
+        Some(advice) if was_cut => failure.with_advice(&advice),
         _ => failure,
     }
 }

@@ -10,6 +10,7 @@ use super::session::RedisSession;
 use crate::background;
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
+use crate::node::connection::ConnectProgress;
 use crate::protocol::fencing::{COUNTER_KEY_PREFIX, lock_keys_of};
 
 /// How many keys one `SCAN` looks at. A server scans this many in less than a millisecond.
@@ -19,17 +20,15 @@ const KEYS_PER_SCAN: usize = 500;
 /// Like all I/O, the work runs on the crate's thread. It stops when the future is dropped.
 pub(super) async fn list_held_keys(
     opening: impl Future<Output = Result<RedisSession, NodeError>> + Send + 'static,
+    progress: ConnectProgress,
     prefix: String,
     step_timeout: Duration,
 ) -> Result<Vec<String>, NodeError> {
     let (mut sender, receiver) = oneshot::channel();
     let scanning = async move {
-        scan(
-            with_timeout(step_timeout, opening).await?,
-            &prefix,
-            step_timeout,
-        )
-        .await
+        let opened = tokio::time::timeout(step_timeout, opening).await;
+        let session = opened.map_err(|_| progress.timeout_error(step_timeout))??;
+        scan(session, &prefix, step_timeout).await
     };
     background::spawn(Clock::System, async move {
         tokio::select! {

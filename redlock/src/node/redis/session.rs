@@ -14,6 +14,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::JoinSet;
 use tokio::task::coop::unconstrained;
 
+use super::advice::ServerRole;
 use super::call::{FloorMode, NoticeMode};
 use super::dial::{Dialer, OpenConnection};
 use super::dialect::{Dialect, ProtocolNegotiator};
@@ -71,8 +72,10 @@ impl RedisSession {
     pub(super) async fn open(
         dialer: &Dialer,
         info: &ConnectionInfo,
+        role: ServerRole,
         progress: &ConnectProgress,
     ) -> Result<Self, NodeError> {
+        progress.set_tls_advice(role.tls_advice(info.addr()));
         let (sender, events) = unbounded_channel();
         let negotiator = ProtocolNegotiator {
             dialer,
@@ -93,11 +96,11 @@ impl RedisSession {
             let secret = info.redis_settings().password();
             let failure = errors::to_redacted_node_error(&error, secret, false).into_unsent();
             let failure =
-                errors::with_connect_advice(failure, &error, progress.current(), info.addr());
+                errors::with_connect_advice(failure, &error, progress.current(), role, info.addr());
             wrong_server::with_sentinel_advice(failure, info.addr())
         })?;
         Ok(Self {
-            send: command_sender(connection.clone(), info.addr()),
+            send: command_sender(connection.clone(), role, info.addr()),
             is_cluster_routed: false,
             is_sharded: Arc::default(),
             address: Some(info.addr().clone()),
@@ -203,7 +206,11 @@ pub(super) fn config_without_timeouts() -> AsyncConnectionConfig {
 }
 
 /// Sends commands over clones of `connection`.
-fn command_sender(connection: MultiplexedConnection, address: &ConnectionAddr) -> CommandSender {
+fn command_sender(
+    connection: MultiplexedConnection,
+    role: ServerRole,
+    address: &ConnectionAddr,
+) -> CommandSender {
     let address = Arc::new(address.clone());
     Arc::new(move |command| {
         let address = Arc::clone(&address);
@@ -217,6 +224,12 @@ fn command_sender(connection: MultiplexedConnection, address: &ConnectionAddr) -
                 .and_then(Value::extract_error);
             match response {
                 Ok(value) => Ok(value),
+                Err(error) if error.code() == Some("NOAUTH") => {
+                    let failure = errors::to_redacted_node_error(&error, None, false);
+                    Err(CallError::Rejected(
+                        failure.with_advice(&role.login_advice(&address)),
+                    ))
+                }
                 // Box this rare case, so that it does not enlarge the future of every call.
                 Err(error) => Err(Box::pin(wrong_server::classify_call_error_by_role(
                     error, connection, &address,

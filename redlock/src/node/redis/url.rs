@@ -3,6 +3,7 @@
 mod parameters;
 #[cfg(any(feature = "cluster", feature = "sentinel"))]
 mod parts;
+mod providers;
 #[cfg(feature = "sentinel")]
 pub(super) mod sentinel;
 mod text;
@@ -11,22 +12,22 @@ use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo};
 use url::{Position, Url};
 
 pub use self::text::{has_tls, mask_urls, split_urls};
-use self::text::{is_unambiguous_address_list, masked, scheme};
+use self::text::{is_unambiguous_address_list, keep_tls, masked, scheme};
 use crate::error::ConfigError;
 use crate::protocol::resource::truncate_for_message;
 
-const EXPECTED_SERVER_URL_MESSAGE: &str = "expected redis://[user:password@]host[:port][/db]";
+const EXPECTED_SERVER_URL_MESSAGE: &str = "expected redis://[[user]:password@]host[:port][/db]";
 const EXPECTED_SOCKET_URL_MESSAGE: &str = "expected unix:///path[?db=number]";
-const CLUSTER_FORM: &str = "redis+cluster://[user:password@]host[:port][,host[:port]…]";
+const CLUSTER_FORM: &str = "redis+cluster://[[user]:password@]host[:port][,host[:port]…]";
 const SENTINEL_FORM: &str =
-    "redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/database]";
+    "redis+sentinel://[[user]:password@]host[:port][,host[:port]…]/service[/database]";
 const PERCENT_ENCODING_ADVICE: &str = "in the user name and password, write `/` as %2F, `?` as %3F, `#` as \
     %23, `@` as %40 and `%` as %25";
 const UNKNOWN_FRAGMENT_MESSAGE: &str = "only `#insecure` may follow the address";
 const MISSING_COMMA_MESSAGE: &str =
     "separate independent nodes with commas, as in redis://a,redis://b";
 const SEVERAL_HOSTS_MESSAGE: &str = "each URL in a list must start with redis:// or rediss://; \
-    only redis+cluster:// and redis+sentinel:// take several hosts";
+    only redis+cluster:// and redis+sentinel:// take several hosts, with rediss for TLS";
 
 /// What a URL leads to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,13 +100,16 @@ pub(super) fn parse(url: &str) -> Result<ServerUrl, ConfigError> {
     // Further URLs can hide in the value of a parameter that is ignored.
     let unused = has_several_urls(url)
         .then(|| format!("only the first URL is used; {MISSING_COMMA_MESSAGE}"));
-    let warning = unused.or(warning);
+    let warning = unused.or(warning).map(|text| keep_tls(url, text));
     Ok(ServerUrl { info, warning })
 }
 
-/// If an invalid `url` looks like another client's syntax for Sentinels, a cluster or a list of
-/// nodes, returns advice on how to write it for this crate.
+/// If an invalid `url` looks like another client's syntax, returns advice on how to write it for
+/// this crate.
 fn suggest_supported_form(url: &str) -> Option<String> {
+    if let Some(advice) = providers::suggest_url(url) {
+        return Some(advice);
+    }
     let scheme = scheme(url)?.to_ascii_lowercase();
     let (_, parameters) = url.split_once('?').unwrap_or_default();
     let names_service = parameters.contains("master") || parameters.contains("sentinel");
@@ -134,9 +138,10 @@ pub(super) fn missing_feature_error(url: &str, feature: &str) -> ConfigError {
 
 /// Returns the error for `url`. Ignores `reason` if `url` is several URLs with spaces between them.
 fn invalid_url(url: &str, mut reason: String) -> ConfigError {
-    if has_several_urls(url) {
+    if scheme(url.trim_start()).is_some() && has_several_urls(url) {
         reason = MISSING_COMMA_MESSAGE.to_owned();
     }
+    let reason = keep_tls(url, reason);
     let url = masked(url);
     ConfigError::InvalidUrl { url, reason }
 }
@@ -234,11 +239,15 @@ fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
 /// Finds hosts that lack their scheme, as in `a:6379,b:6379` and `redis://a:6379,b:6379`.
 fn reject_hosts_without_scheme(url: &str) -> Result<(), String> {
     if is_unambiguous_address_list(url) {
-        let urls = url
-            .split(',')
-            .map(|host| format!("redis://{}", host.trim()));
-        let urls = urls.collect::<Vec<_>>().join(",");
-        return Err(format!("the URL has no scheme; expected {urls}"));
+        let urls = |start: &str| {
+            let urls = url.split(',').map(|host| [start, host.trim()].concat());
+            urls.collect::<Vec<_>>().join(",")
+        };
+        return Err(format!(
+            "the URL has no scheme; expected {}, or {} with TLS and a password",
+            urls("redis://"),
+            urls("rediss://:PASSWORD@")
+        ));
     }
     if let Some(("redis" | "rediss" | "valkey" | "valkeys", rest)) = url.split_once("://") {
         let authority = rest.split(['/', '?', '#']).next().unwrap_or(rest);

@@ -31,7 +31,10 @@ pub(super) async fn classify_call_error_by_role(
             Err(other) => return errors::classify_call_error(&other, false),
         }
     }
-    let advice = format!("write {}", url::url_with_kind("cluster", address));
+    let advice = format!(
+        "write {}, with the same login",
+        url::url_with_kind("cluster", address)
+    );
     CallError::Rejected(errors::to_redacted_node_error(&error, None, false).with_advice(&advice))
 }
 

@@ -90,14 +90,17 @@ async fn an_unusable_tls_file_or_option_is_rejected_as_a_usage_error() {
 }
 
 #[tokio::test]
-async fn a_tls_mismatch_between_url_and_server_fails_and_suggests_the_right_scheme() {
+async fn a_tls_mismatch_between_url_and_server_fails_and_says_so() {
     let (tls, plain) = (
         TlsServer::start().await,
         RedisServer::start().await.unwrap(),
     );
     for (url, advice) in [
         (tls.url.replace("rediss:", "redis:"), "write rediss://"),
-        (plain.url().replace("redis:", "rediss:"), "write redis://"),
+        (
+            plain.url().replace("redis:", "rediss:"),
+            "needs a port with TLS",
+        ),
     ] {
         let run = [
             "run",

@@ -65,6 +65,12 @@ async fn subcommands_work_on_a_tls_cluster_and_report_wrong_credentials() {
     let wrong = url.replace("secret", &ENDS.concat());
     is_rejected(&wrong, &trust, "rejects the user or the password").await;
     is_rejected(&url.replace("locks:secret@", ""), &trust, "not authorized").await;
+    is_rejected(
+        &url.replace("locks:", ""),
+        &trust,
+        "rediss+cluster://:PASSWORD@",
+    )
+    .await;
     is_rejected(url, &[], "--cacert").await;
 
     let plain = url.replace("rediss", "redis");
@@ -100,6 +106,10 @@ async fn subcommands_work_through_tls_sentinels_and_report_wrong_credentials() {
             "not authorized (Sentinel rediss://",
         ),
         (url.replace("secret", &wrong), &of_primary),
+        (
+            url.replace("locks:", "other:"),
+            "rediss+sentinel://:PASSWORD@",
+        ),
         (
             url.replace("/locks?", "/lock?"),
             "`lock` is unknown; expected `locks`",

@@ -52,6 +52,7 @@ async fn the_cli_never_prints_a_url_password_whatever_its_characters() {
 async fn a_usage_error_does_not_print_the_password_of_a_misplaced_url() {
     let password = ENDS.join("!");
     is_not_repeated(&format!("redis://me:{password}@127.0.0.1:1")).await;
+    is_not_repeated(&format!("127.0.0.1:1,Password={password}")).await;
     is_not_repeated(&format!(
         "redis+sentinel://127.0.0.1:1/locks?sentinel_password={password}"
     ))

@@ -15,6 +15,7 @@ use super::tally::Tally;
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::ConnectProgress;
+use crate::node::redis::advice::ServerRole;
 use crate::node::redis::grace_period::{GracePeriod, TIME_CHECK_INTERVAL};
 use crate::node::redis::hosts::{Address, HostFailure, combine_failures};
 use crate::node::redis::introspect;
@@ -263,7 +264,10 @@ impl Discovery<'_> {
             .find(|candidate| candidate.opened.is_none())
         {
             Some(candidate) => format!("the primary {} is slow", candidate.address),
-            None => "the Sentinels are slow".to_owned(),
+            None => match ServerRole::Sentinel.tls_advice(self.board.url.sentinels[0].addr()) {
+                Some(advice) => format!("the Sentinels are slow; {advice}"),
+                None => "the Sentinels are slow".to_owned(),
+            },
         }
     }
 
@@ -283,7 +287,8 @@ async fn open_primary(
     address: &Address,
 ) -> Result<PrimaryConnection, NodeError> {
     let info = board.primary_connection_info(address);
-    let session = RedisSession::open(&board.dialer, &info, &ConnectProgress::new()).await?;
+    let role = ServerRole::SentinelPrimary;
+    let session = RedisSession::open(&board.dialer, &info, role, &ConnectProgress::new()).await?;
     let mut run_id = None;
     for command in introspect::role_commands() {
         let asking = session.query(command);

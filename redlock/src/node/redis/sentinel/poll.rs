@@ -13,6 +13,7 @@ use super::board::{PrimaryDetails, SENTINEL_POLL_INTERVAL, SentinelBoard, Vote};
 use crate::clock::Clock;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::ConnectProgress;
+use crate::node::redis::advice::{ServerRole, plain_scheme};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::introspect;
 use crate::node::redis::session::RedisSession;
@@ -25,11 +26,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a query may go without a response before it may be repeated over a spare connection.
 const SPARE_CONNECTION_DELAY: Duration = Duration::from_millis(250);
-
-const SENTINEL_LOGIN_ADVICE: &str = "put the Sentinels' login at the end of the URL: \
-    ?sentinel_username=…&sentinel_password=…";
-const NOT_A_SENTINEL_ADVICE: &str =
-    "the server is not a Sentinel; for a plain server write redis://";
 
 /// Keeps the report of Sentinel number `number` up to date.
 pub(super) async fn poll_forever(board: Arc<SentinelBoard>, number: usize) {
@@ -58,7 +54,7 @@ pub(super) async fn poll_forever(board: Arc<SentinelBoard>, number: usize) {
                 report
             }
         };
-        let report = report.map_err(with_url_advice);
+        let report = report.map_err(|error| with_plain_server_advice(error, sentinel.info));
         board.reports.send_modify(|all| all[number] = Some(report));
         query = match timeout_at(next_at, details_wanted.changed()).await {
             Ok(_) => Query::Details,
@@ -138,7 +134,10 @@ impl SentinelClient<'_> {
         }
         let (dialer, progress) = (&self.board.dialer, ConnectProgress::new());
         let limit = CONNECT_TIMEOUT.max(dialer.node_timeout());
-        let opening = timeout(limit, RedisSession::open(dialer, self.info, &progress));
+        let opening = timeout(
+            limit,
+            RedisSession::open(dialer, self.info, ServerRole::Sentinel, &progress),
+        );
         let is_slow = |_| NodeError::new(Cause::Timeout, progress.describe_slowest());
         let session = opening.await.map_err(is_slow)??;
         self.query_with_timeout(session, query).await
@@ -240,14 +239,15 @@ fn parse_details(address: &Address, response: Value) -> Option<PrimaryDetails> {
     })
 }
 
-/// Adds advice to a Sentinel's error about which part of the URL to change.
-fn with_url_advice(error: NodeError) -> NodeError {
-    match error.kind() {
-        FailureKind::UnknownCommand => error.with_advice(NOT_A_SENTINEL_ADVICE),
-        FailureKind::ForbiddenCommand => error,
-        _ if *error.cause() == Cause::Auth => error.with_advice(SENTINEL_LOGIN_ADVICE),
-        _ => error,
+/// Adds advice to `error` if it shows that `server` is not a Sentinel.
+fn with_plain_server_advice(error: NodeError, server: &ConnectionInfo) -> NodeError {
+    if error.kind() != FailureKind::UnknownCommand {
+        return error;
     }
+    let scheme = plain_scheme(server.addr());
+    error.with_advice(&format!(
+        "the server is not a Sentinel; for a plain server write {scheme}://"
+    ))
 }
 
 /// Returns the advice for an unknown service name, given the services `known` to the Sentinel.

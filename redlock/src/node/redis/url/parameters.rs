@@ -120,7 +120,9 @@ impl IgnoredParameters {
         } else if mentions(["ssl", "tls"]) && matches!(address, ConnectionAddr::Tcp(..)) {
             "the connection is in plain text; for TLS, write rediss://".to_owned()
         } else if mentions(["user", "pass"]) {
-            "put the login before the host, as in redis://user:password@host".to_owned()
+            "put the login before the host, as in redis://:password@host or \
+             redis://user:password@host"
+                .to_owned()
         } else {
             "drop them".to_owned()
         };

@@ -40,6 +40,31 @@ pub fn has_tls(url: &str) -> bool {
     scheme.eq_ignore_ascii_case("rediss") || scheme.eq_ignore_ascii_case("valkeys")
 }
 
+/// Whether `text` asks for TLS in any client's syntax.
+pub(super) fn asks_for_tls(text: &str) -> bool {
+    let text = text.to_ascii_lowercase().replace(' ', "");
+    let signs = [
+        "rediss:", "rediss+", "rediss-", "valkeys", "ssl=true", "tls=true", "--tls",
+    ];
+    signs.iter().any(|sign| text.contains(sign))
+}
+
+/// Rewrites the URLs in `advice` with TLS if `url` asks for it, unless the advice already covers
+/// TLS.
+pub(super) fn keep_tls(url: &str, advice: String) -> String {
+    if !asks_for_tls(url) || advice.contains(" rediss") {
+        return advice;
+    }
+    advice
+        .replace("redis://", "rediss://")
+        .replace("redis+", "rediss+")
+}
+
+/// Whether `text` is a call of `redis-cli` or a similar program.
+pub(super) fn is_command_line(text: &str) -> bool {
+    text.contains("-cli -")
+}
+
 /// Returns the text before `://`, if it can be a scheme.
 pub(super) fn scheme(url: &str) -> Option<&str> {
     let (scheme, _) = url.split_once("://")?;
@@ -79,13 +104,18 @@ pub(super) fn is_unambiguous_address_list(text: &str) -> bool {
 /// Returns `url` with only its scheme, hosts, ports and path visible. Masks everything before the
 /// last `@`, the parameters, and a non-numeric port, which may be a password whose host is missing.
 pub(super) fn masked(url: &str) -> String {
+    if is_command_line(url) {
+        return "***".to_owned();
+    }
     let scheme = scheme(url).map_or(0, |scheme| scheme.len() + 3);
     let (scheme, rest) = url.split_at(scheme);
     let (login, place) = rest
         .rsplit_once('@')
         .map_or((None, rest), |(login, place)| (Some(login), place));
-    let has_parameter =
-        |login: &str| login.contains('?') && login.contains('=') || login.contains("password=");
+    let has_parameter = |login: &str| {
+        login.contains('?') && login.contains('=')
+            || login.to_ascii_lowercase().contains("password=")
+    };
     if login.is_some_and(has_parameter) {
         // Hide everything after the scheme. The `@` may be inside a password parameter, so the text
         // after it may be secret too.

@@ -21,6 +21,7 @@ use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::Warning;
 use crate::node::connection::ConnectProgress;
+use crate::node::redis::advice::ServerRole;
 use crate::node::redis::dial::Dialer;
 use crate::node::redis::grace_period::{GracePeriod, TIME_CHECK_INTERVAL};
 use crate::node::redis::hosts::{HostFailure, combine_failures};
@@ -76,6 +77,7 @@ impl Cluster {
         dialer: &Arc<Dialer>,
         progress: &ConnectProgress,
     ) -> Result<(Hosts, EntryPoint), NodeError> {
+        progress.set_tls_advice(ServerRole::ClusterHost.tls_advice(self.url.seeds[0].addr()));
         let hosts_of = |identity| Hosts::new(&self.url.seeds, Arc::clone(dialer), identity);
         let hosts = hosts_of(Arc::clone(&self.identity.lock()));
         self.start_host_check(hosts.identity(), dialer);

@@ -1,0 +1,52 @@
+//! Advice for the addresses that providers hand out in place of a Redis URL.
+
+use super::PERCENT_ENCODING_ADVICE;
+use super::text::{asks_for_tls, is_command_line, scheme, split_host_and_port};
+
+/// Returns advice if the invalid `url` is such an address. The caller adds TLS to it.
+pub(super) fn suggest_url(url: &str) -> Option<String> {
+    if is_command_line(url) {
+        let advice = "the text is a command line; write only redis://:PASSWORD@HOST:PORT, with any \
+            user before the colon and any /DATABASE at the end";
+        return Some(advice.to_owned());
+    }
+    if scheme(url) == Some("https") {
+        let advice = "locks cannot use a REST address; write rediss://:PASSWORD@HOST:PORT";
+        return Some(advice.to_owned());
+    }
+    translate_connection_string(url)
+}
+
+/// Translates a connection string of .NET, such as Azure's `host:6380,password=KEY,ssl=True`.
+fn translate_connection_string(text: &str) -> Option<String> {
+    let text = text.to_ascii_lowercase();
+    let rest = match text.split_once("://") {
+        Some(("redis" | "rediss", rest)) => rest,
+        _ => &text,
+    };
+    let (address, options) = rest.split_once(',')?;
+    let (host, port) = split_host_and_port(address.trim())?;
+    let option = |name: &str| {
+        let mut pairs = options.split(',').filter_map(|pair| pair.split_once('='));
+        pairs.find_map(|(key, value)| (key.trim() == name).then_some(value.trim()))
+    };
+    // Without a known option, the address might be the start of a login.
+    option("password").or(option("ssl"))?;
+    let has_more_hosts = !options.split(',').next()?.contains('=');
+    if has_more_hosts || option("servicename").is_some() {
+        let advice = "a connection string with several hosts or a service needs a URL with \
+            redis+cluster:// or redis+sentinel://";
+        return Some(advice.to_owned());
+    }
+    let port = port.unwrap_or(if asks_for_tls(&text) { "6380" } else { "6379" });
+    let database = option("defaultdatabase").and_then(|number| number.parse::<u16>().ok());
+    let path = database.map_or(String::new(), |number| format!("/{number}"));
+    let user = option("user").map_or("", |_| "USER");
+    Some(match option("password") {
+        Some(_) => format!(
+            "write redis://{user}:***@{host}:{port}{path} with the password in place of ***; \
+             {PERCENT_ENCODING_ADVICE}"
+        ),
+        None => format!("write redis://{host}:{port}{path}"),
+    })
+}

@@ -192,7 +192,7 @@ impl Lease {
             metrics::increment_counter("redlock_heals_total", None, 1);
             let claim = Arc::clone(claim);
             background::log_without_blocking(
-                move || tracing::info!(keys = ?claim.keys(), "restoring a lease on nodes that lost it"),
+                move || tracing::debug!(keys = ?claim.keys(), "restoring a lease on nodes that lost it"),
             );
         }
     }

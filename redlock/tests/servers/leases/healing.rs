@@ -4,7 +4,7 @@ use redlock::{LockError, LossReason};
 use testkit::{PATIENCE, RedisServer, Restart};
 
 use crate::support::{
-    LONG_TTL, SECOND, command, connected, lock_keys, long_lived, millis, warm_up,
+    LONG_TTL, SECOND, command, connected, lock_keys, logs, long_lived, millis, warm_up,
 };
 
 #[tokio::test]
@@ -137,4 +137,23 @@ async fn a_release_also_reaches_a_node_that_got_the_lease_only_by_renewal() {
     drop(guard);
     assert!(redlock.close(PATIENCE).await);
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn the_restart_of_a_node_logs_a_few_lines_however_many_leases_are_healed() {
+    logs::keep();
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = connected(&servers).await;
+    let mut guards = Vec::new();
+    for number in 0..100 {
+        let guard = redlock.lock(format!("healed:{number}")).await.unwrap();
+        guard.renew_fast();
+        guards.push(guard);
+    }
+    servers[0].restart(Restart::Empty).await.unwrap();
+    testkit::eventually(async || lock_keys(&servers[..1]).await.len() == guards.len()).await;
+    // Give the lines time to appear, because another thread writes them.
+    tokio::time::sleep(millis(100)).await;
+    let lines = [logs::about("healed:"), logs::about(&servers[0].url())].concat();
+    assert!(lines.len() <= 4, "{lines:?}");
 }

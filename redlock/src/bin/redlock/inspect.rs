@@ -8,12 +8,16 @@ use crate::output::{self, FatalError, Output};
 use crate::settings::NodeUrls;
 use crate::status::OK;
 use crate::summary::{DataVisibility, LockSummary, require_quorum};
+use crate::usage::warn_if_pattern;
 
 pub(crate) async fn inspect(options: &options::Inspect, output: Output) -> Result<u8, FatalError> {
     let redlock = NodeUrls::read(&options.nodes)?.build_read_only_manager(&options.nodes)?;
     let resource = &options.resource;
     let data = DataVisibility::from_flag(options.include_data);
     let (summary, inspection) = LockSummary::read(&redlock, resource, data).await?;
+    if matches!(summary, LockSummary::Free { .. }) {
+        warn_if_pattern(resource, output);
+    }
     let nodes = || inspection.nodes.iter();
     output.print_result(
         || {

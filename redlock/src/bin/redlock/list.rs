@@ -8,6 +8,7 @@ use crate::options;
 use crate::output::{self, FatalError, Output};
 use crate::settings::NodeUrls;
 use crate::status::OK;
+use crate::usage::warn_if_pattern;
 
 pub(crate) async fn list(options: &options::List, output: Output) -> Result<u8, FatalError> {
     let redlock = NodeUrls::read(&options.nodes)?.build_read_only_manager(&options.nodes)?;
@@ -20,6 +21,9 @@ pub(crate) async fn list(options: &options::List, output: Output) -> Result<u8, 
     })?;
     for failure in &listing.failures {
         output.warn(&format!("failed to scan a node: {failure}"));
+    }
+    if listing.locks.is_empty() {
+        warn_if_pattern(prefix, output);
     }
     let lines = if options.nodes.json {
         vec![listing_json(prefix, &listing).to_string()]

@@ -70,6 +70,7 @@ fn build_runtime() -> std::io::Result<tokio::runtime::Runtime> {
 }
 
 fn run_subcommand(command: &mut Command, output: Output) -> Result<u8, FatalError> {
+    usage::warn_of_months(output);
     if let Some(nodes) = command.node_options_mut() {
         settings::fill_max_ttl_from_env(nodes)?;
     }
@@ -81,7 +82,7 @@ fn run_subcommand(command: &mut Command, output: Output) -> Result<u8, FatalErro
             Command::Run(options) => run::run(options, output).await,
             Command::Inspect(options) => inspect::inspect(options, output).await,
             Command::List(options) => list::list(options, output).await,
-            Command::Watch(options) => watch::watch(options).await,
+            Command::Watch(options) => watch::watch(options, output).await,
             Command::Release(options) => release::release(options, output).await,
             Command::Preflight(options) => preflight::preflight(options, output).await,
             Command::Completions { shell } => print_completions(*shell),

@@ -16,6 +16,7 @@ use crate::output::{FatalError, Output};
 use crate::settings::NodeUrls;
 use crate::status::OK;
 use crate::summary::{DataVisibility, LockSummary, require_quorum};
+use crate::usage::warn_if_pattern;
 
 /// How many times to delete the key before giving up.
 const MAX_DELETE_PASSES: usize = 5;
@@ -36,6 +37,9 @@ pub(crate) async fn release(options: &options::Release, output: Output) -> Resul
     require_quorum(&first)?;
     if matches!(summary, LockSummary::NeverExpires) {
         return Err(FatalError::key_never_expires(resource));
+    }
+    if matches!(summary, LockSummary::Free { .. }) {
+        warn_if_pattern(resource, output);
     }
     let handles = urls
         .open_nodes(&options.nodes)?

@@ -1,4 +1,4 @@
-//! Adds hints for common mistakes in a `redlock run` command line.
+//! Adds hints for common mistakes in a command line.
 
 use std::ffi::OsString;
 
@@ -6,7 +6,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, CommandFactory as _};
 
 use crate::options::Cli;
-use crate::output::NO_SHELL_HINT;
+use crate::output::{NO_SHELL_HINT, Output};
 
 const SEPARATOR_HINT: &str = "put `--` before the program: `redlock run NAME -- PROGRAM ARGS`";
 
@@ -65,4 +65,49 @@ fn seems_to_name_program(args: &[OsString]) -> bool {
     };
     let count = |id| run.get_raw(id).map_or(0, Iterator::count);
     count("names") >= 1 && count("names") + count("resources") >= 2
+}
+
+/// Warns about each option whose time has the unit `M`, because the user has probably meant
+/// minutes.
+pub(crate) fn warn_of_months(output: Output) {
+    let cli = Cli::command();
+    let matches = cli.clone().try_get_matches().unwrap_or_default();
+    let Some((name, values)) = matches.subcommand() else {
+        return;
+    };
+    let is_time = |option: &&Arg| {
+        option
+            .get_value_names()
+            .is_some_and(|names| names == ["TIME"])
+    };
+    let options = cli
+        .find_subcommand(name)
+        .into_iter()
+        .flat_map(clap::Command::get_arguments);
+    for option in options.filter(is_time) {
+        let flag = format!("--{}", option.get_long().unwrap_or_default());
+        for time in values.get_raw(option.get_id().as_str()).unwrap_or_default() {
+            warn_if_months(&flag, &time.to_string_lossy(), output);
+        }
+    }
+}
+
+/// Warns if the valid `time` of this option or variable has the unit `M`.
+pub(crate) fn warn_if_months(setting: &str, time: &str, output: Output) {
+    if time.contains('M') {
+        let minutes = time.replace('M', "m");
+        output.warn(&format!(
+            "{setting}: the M in `{time}` means months; for minutes, write `{minutes}`"
+        ));
+    }
+}
+
+/// Warns if `name` looks like a pattern.
+pub(crate) fn warn_if_pattern(name: &str, output: Output) {
+    if name.contains('*') {
+        output.warn(
+            "names are literal, so `*` matches only itself; `redlock list PREFIX`, without a `*`, \
+             shows the locks whose names start with PREFIX",
+        );
+    }
 }

@@ -176,3 +176,19 @@ async fn if_held_skip_still_waits_for_dead_nodes_and_then_exits_as_unavailable()
     assert_status(&out, 69);
     assert!(started.elapsed() >= SECOND, "nodes may come back");
 }
+
+#[tokio::test]
+async fn a_time_with_a_capital_m_is_accepted_with_a_warning_that_names_minutes() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    for (option, advice) in [
+        ("--max-hold=30M", Some("`30m`\n")),
+        ("--wait=1h30M", Some("`1h30m`\n")),
+        ("--max-hold=30m", None),
+        ("--max-hold=2months", None),
+        ("--owner=30M", None),
+    ] {
+        let ran = output(script(&servers, &[option], "exit 3")).await;
+        assert_status(&ran, 3);
+        assert_eq!(stderr(&ran).split("write ").nth(1), advice, "{option}");
+    }
+}

@@ -160,3 +160,17 @@ async fn forced_release_reports_success_only_if_the_holder_has_lost_the_lock() {
         "{result:?}"
     );
 }
+
+#[tokio::test]
+async fn a_name_that_looks_like_a_pattern_gets_a_hint_unless_it_is_held() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let _held = manager(&servers).lock(["cron:a", "held:*"]).await.unwrap();
+    for verb in [&["list"][..], &["inspect"], &["release", "--force"]] {
+        for (name, has_hint) in [("cron:*", true), ("held:*", false), ("free", false)] {
+            let ended = output(redlock(&servers, &[verb, &[name]].concat())).await;
+            assert_status(&ended, 0);
+            assert_eq!(stderr(&ended).contains("literal"), has_hint, "{ended:?}");
+        }
+    }
+    assert_eq!(lock_keys(&servers).await, ["cron:a"]);
+}

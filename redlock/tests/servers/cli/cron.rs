@@ -192,3 +192,28 @@ async fn a_time_with_a_capital_m_is_accepted_with_a_warning_that_names_minutes()
         assert_eq!(stderr(&ran).split("write ").nth(1), advice, "{option}");
     }
 }
+
+#[tokio::test]
+async fn the_manuals_marker_blocks_the_runs_after_a_failure_until_it_is_released() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let page = include_str!("../../../docs/command.md");
+    let program = format!("'{}'", env!("CARGO_BIN_EXE_redlock"));
+    let mut steps = page
+        .split('`')
+        .filter(|code| code.contains(" report:failed"));
+    let mut next_step = || {
+        let step = steps.next().unwrap().replace("redlock", &program);
+        step.replace("report:failed", "report:failed --node-timeout 5s")
+    };
+    let (mark, unmark) = (next_step(), next_step());
+    let night = |job| format!("set -e; {mark}; {job}; {unmark}");
+    for (job, status) in [
+        (night("true"), 0),
+        (night("false"), 1),
+        (night("true"), 75),
+        (unmark.clone(), 0),
+        (night("true"), 0),
+    ] {
+        assert_status(&output(script(&servers, &[], &job)).await, status);
+    }
+}

@@ -86,15 +86,11 @@ impl State {
     /// Returns how many other processes subscribe to the released lock, taking the largest number
     /// that any node reports.
     fn max_listeners(&self) -> usize {
-        let listeners = |response: &Option<Response>| match response {
+        let listeners = self.responses.iter().map(|response| match response {
             Some(Ok(Reply::Released { listeners })) => *listeners,
             _ => 0,
-        };
-        self.responses
-            .iter()
-            .map(listeners)
-            .max()
-            .unwrap_or_default()
+        });
+        listeners.max().unwrap_or_default()
     }
 }
 

@@ -336,9 +336,10 @@ impl Attempt<'_> {
                 "a request that does not wait never gives up"
             );
         }
-        if snapshot.tally.outcome() == VoteOutcome::Lost
-            && let Some(until) = self.votes_needed_to_explain(&snapshot, plan)
-        {
+        if snapshot.tally.outcome() != VoteOutcome::Lost {
+            return (snapshot, decision);
+        }
+        if let Some(until) = self.votes_needed_to_explain(&snapshot, plan) {
             snapshot = nodes
                 .wait_and_snapshot(round, until, limit, Duration::ZERO)
                 .await;
@@ -347,8 +348,10 @@ impl Attempt<'_> {
                 snapshot = round.snapshot(wait(WaitUntil::UsableQuorum).await);
             }
             snapshot.has_waited = true;
-        } else if !snapshot.tally.has_quorum_voted() {
-            snapshot.has_waited |= nodes.are_silent_nodes_hung(round);
+        } else if !snapshot.tally.has_quorum_voted() && nodes.are_silent_nodes_hung(round) {
+            // Take a new snapshot, because a node that has just responded must not count as hung.
+            snapshot = round.snapshot(limit);
+            snapshot.has_waited = true;
         }
         (snapshot, decision)
     }

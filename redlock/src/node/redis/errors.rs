@@ -249,9 +249,13 @@ fn as_settings_error(failure: &NodeError, error: &RedisError) -> Option<NodeErro
 
 /// Whether the login is wrong or missing, as opposed to a permission.
 fn is_login_rejected(error: &RedisError) -> bool {
+    // The redis crate gives every rejection of `AUTH` this kind, even a temporary one.
+    if error.kind() == ErrorKind::AuthenticationFailed {
+        return cause_of_error(error) != Cause::NotReady;
+    }
+    // For `SELECT`, it keeps only the text.
     matches!(error.code(), Some("NOAUTH" | "WRONGPASS"))
-        // The redis crate gives every rejection of `AUTH` this kind, even a temporary one.
-        || (error.kind() == ErrorKind::AuthenticationFailed && cause_of_error(error) != Cause::NotReady)
+        || mentions_any(error, &["authentication required"])
 }
 
 /// Adds advice to `failure`, which was converted from an `error` during `step` of connecting to
@@ -269,6 +273,7 @@ pub(super) fn with_connect_advice(
         return NodeError::unsent(Cause::Auth, failure.detail());
     }
     if is_login_rejected(error) {
+        let failure = NodeError::unsent(Cause::Auth, failure.detail());
         return failure.with_advice(&role.login_advice(address));
     }
     // Give no advice about TLS if a response was cut off. The server has begun to respond, so the

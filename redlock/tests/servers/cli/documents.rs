@@ -73,6 +73,7 @@ async fn commands_that_documents_name_exist() {
             let mut args: Vec<_> = command
                 .split_whitespace()
                 .skip(1)
+                .take_while(|word| *word != "--")
                 .filter(|word| *word != "…")
                 .collect();
             args.push("--help");

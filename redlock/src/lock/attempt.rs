@@ -347,7 +347,7 @@ impl Attempt<'_> {
                 // Do not report an outage because of a node that is still connecting.
                 snapshot = round.snapshot(wait(WaitUntil::UsableQuorum).await);
             }
-            snapshot.has_waited = true;
+            snapshot.has_waited = !snapshot.tally.too_many_failed();
         } else if !snapshot.tally.has_quorum_voted() && nodes.are_silent_nodes_hung(round) {
             // Take a new snapshot, because a node that has just responded must not count as hung.
             snapshot = round.snapshot(limit);

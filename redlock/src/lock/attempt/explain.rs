@@ -50,12 +50,11 @@ impl Attempt<'_> {
         snapshot: &RoundSnapshot,
         plan: AttemptPlan,
     ) -> Option<WaitUntil> {
-        // If the caller gets no retry, check for a loss with mixed causes, where neither the
-        // rejections nor the node failures alone rule out a quorum. For example, one of three nodes
-        // has rejected the attempt and another has failed. The third response then decides whether
-        // the error is "contended" or "unavailable".
-        let is_mixed_loss =
-            !snapshot.tally.too_many_rejected() && !snapshot.tally.too_many_failed();
+        let tally = snapshot.tally;
+        // If the caller gets no retry, the missing votes decide between "contended" and
+        // "unavailable", for example if one of three nodes has rejected and another has failed.
+        let may_be_outage = !tally.has_quorum_voted() && !tally.too_many_failed();
+        let is_mixed_loss = !tally.too_many_rejected() && !tally.too_many_failed();
         // An apparent tie is unclear too, because the missing responses may reveal a holder.
         let is_unclear = plan.is_non_waiting
             && (is_mixed_loss || self.detect_tie(snapshot).is_some())
@@ -65,7 +64,8 @@ impl Attempt<'_> {
         if is_unclear {
             Some(WaitUntil::Complete)
         } else {
-            may_be_lasting.then_some(WaitUntil::UsableQuorum)
+            let needs_quorum = may_be_lasting || (plan.is_non_waiting && may_be_outage);
+            needs_quorum.then_some(WaitUntil::UsableQuorum)
         }
     }
 

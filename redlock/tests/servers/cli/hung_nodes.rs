@@ -54,6 +54,7 @@ async fn a_run_that_skips_because_of_a_stale_key_names_the_node_that_is_too_slow
     let urls = [servers[0].url(), servers[1].url(), distant.clone()].join(",");
     let run = "run job --node-timeout 300ms --if-held skip --wait 0 -- echo ran";
     let ended = run_with_url(&urls, &run.split(' ').collect::<Vec<_>>()).await;
+    assert_status(&ended, 0);
     let names_the_node = stderr(&ended).contains(&distant);
     // The first attempt has extra time for connecting, so it may win.
     assert!(names_the_node || ended.stdout == b"ran\n", "{ended:?}");

@@ -150,10 +150,11 @@ async fn the_restart_of_a_node_logs_a_few_lines_however_many_leases_are_healed()
         guard.renew_fast();
         guards.push(guard);
     }
+    let earlier = logs::about(&servers[0].url()).len();
     servers[0].restart(Restart::Empty).await.unwrap();
     testkit::eventually(async || lock_keys(&servers[..1]).await.len() == guards.len()).await;
     // Give the lines time to appear, because another thread writes them.
     tokio::time::sleep(millis(100)).await;
     let lines = [logs::about("healed:"), logs::about(&servers[0].url())].concat();
-    assert!(lines.len() <= 4, "{lines:?}");
+    assert!(lines.len() <= earlier + 4, "{lines:?}");
 }

@@ -171,7 +171,7 @@ async fn a_reader_that_waits_for_a_distant_node_gives_way_to_a_writer_that_it_bl
 
 #[tokio::test(start_paused = true)]
 async fn a_request_that_finds_a_key_reports_an_outage_if_no_quorum_responds() {
-    for (count, waits) in [(3, false), (3, true), (5, false), (5, true)] {
+    for (count, waits) in (2..=5).flat_map(|count| [(count, false), (count, true)]) {
         for request in REQUESTS {
             let nodes: Vec<_> = (0..count).map(|it| SimNode::new(it.to_string())).collect();
             let _rival = process(&nodes[1..2], 2)

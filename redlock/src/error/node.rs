@@ -237,7 +237,7 @@ impl NodeError {
 
     /// Appends advice on what to change to the error's detail.
     pub(crate) fn with_advice(self, advice: &str) -> Self {
-        let detail = format!("{}; {advice}", self.detail);
+        let detail = format!("{}; {advice}", self.detail.trim_end_matches('.'));
         Self { detail, ..self }
     }
 

@@ -117,6 +117,11 @@ fn url_formats_of_other_clients_are_rejected_with_the_supported_format() {
             "host, user=me, password=KEY, defaultDatabase=3",
             "write redis://USER:***@host:6379/3 ",
         ),
+        (
+            "a:1,password=A,ssl=True,b:2,password=B,ssl=True",
+            "for each independent node",
+        ),
+        ("REDIS_URL='rediss://host'", "without quotes"),
         ("host,ssl=true", "write rediss://host:6380"),
         ("a:1,b:2,ssl=true", "rediss+cluster://"),
         ("a:1,serviceName=locks,password=KEY", "redis+sentinel://"),
@@ -146,7 +151,9 @@ fn advice_about_a_url_with_tls_keeps_tls() {
 
 #[test]
 fn messages_about_urls_of_other_clients_never_show_the_password() {
-    for mark in ["", "&", "&a=", "=", ";", ",", "#", "@", "/", "?", "%"] {
+    for mark in [
+        "", "&", "&a=", "=", ";", ",", "#", "@", "/", "?", "%", ",ssl=",
+    ] {
         let password = ENDS.join(mark) + "=1";
         for template in [
             "redis://:PW@host?db=5",
@@ -161,8 +168,9 @@ fn messages_about_urls_of_other_clients_never_show_the_password() {
             "valkey+cluster://me:PW@a:1,b:2",
             "redis://PW@host:port",
             "host:6380,password=PW,ssl=True",
-            "host,Password=PW",
-            "redis-cli -h host -a PW",
+            "host,Password = PW",
+            "redis-cli.exe  -h host -a PW",
+            "redis://PW@host/x",
         ] {
             let url = template.replace("PW", &password);
             let shown = match RedisNode::open(&url) {
@@ -170,7 +178,7 @@ fn messages_about_urls_of_other_clients_never_show_the_password() {
                 Err(error) => format!("{error} {error:?}"),
             };
             assert!(
-                !ENDS.iter().any(|end| shown.contains(end)),
+                !ENDS.iter().any(|end| shown.to_uppercase().contains(end)),
                 "{url}: {shown}"
             );
         }

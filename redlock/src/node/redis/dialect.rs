@@ -42,11 +42,14 @@ impl ProtocolNegotiator<'_> {
             Err(first) => first,
         };
         if first.is_io_error() {
-            if self.progress.current() == ConnectStep::Login && self.info_closes_connection().await
-            {
-                return Ok((self.connect_resp2().await?, Dialect::KeysOnly));
+            if self.progress.current() != ConnectStep::Login {
+                return Err(first);
             }
-            return Err(first);
+            return match self.info_closes_connection().await {
+                Ok(true) => Ok((self.connect_resp2().await?, Dialect::KeysOnly)),
+                Err(second) if errors::is_login_rejected(&second) => Err(second),
+                Ok(false) | Err(_) => Err(first),
+            };
         }
         // Do not fall back to RESP2 if the response was not RESP at all, or if the server is not
         // ready. Another protocol version would not help.
@@ -71,14 +74,12 @@ impl ProtocolNegotiator<'_> {
 
     /// Whether a new connection responds to `PING` and is then closed by `INFO`. A failed `HELLO`
     /// alone is not enough reason to stop using `INFO`, because the restart guard depends on it.
-    async fn info_closes_connection(&self) -> bool {
-        let Ok(mut link) = self.connect_resp2().await else {
-            return false;
-        };
+    async fn info_closes_connection(&self) -> RedisResult<bool> {
+        let mut link = self.connect_resp2().await?;
         let mut ask = async |name| link.connection.send_packed_command(&redis::cmd(name)).await;
-        let pong = ask("PING").await;
-        matches!(pong, Ok(Value::SimpleString(text)) if text == "PONG")
-            && ask("INFO").await.is_err_and(|error| error.is_io_error())
+        let pong = ask("PING").await?.extract_error()?;
+        Ok(matches!(pong, Value::SimpleString(text) if text == "PONG")
+            && ask("INFO").await.is_err_and(|error| error.is_io_error()))
     }
 
     async fn connect_resp2(&self) -> RedisResult<OpenConnection> {

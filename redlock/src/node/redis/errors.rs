@@ -248,7 +248,7 @@ fn as_settings_error(failure: &NodeError, error: &RedisError) -> Option<NodeErro
 }
 
 /// Whether the login is wrong or missing, as opposed to a permission.
-fn is_login_rejected(error: &RedisError) -> bool {
+pub(super) fn is_login_rejected(error: &RedisError) -> bool {
     // The redis crate gives every rejection of `AUTH` this kind, even a temporary one.
     if error.kind() == ErrorKind::AuthenticationFailed {
         return cause_of_error(error) != Cause::NotReady;

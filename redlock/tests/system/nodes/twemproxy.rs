@@ -13,6 +13,7 @@ use testkit::{
 
 use crate::support::cli::{assert_status, stdout};
 use crate::support::full_node::fill;
+use crate::support::logins::{run_job, word_after};
 use crate::support::users::run_with_url;
 use crate::support::{
     LONG_TTL, SECOND, command, connected, lock_keys, millis, scripts_run, unguarded,
@@ -32,17 +33,17 @@ impl Twemproxy {
     }
 
     async fn with_distribution(servers: &[RedisServer], distribution: &str) -> Self {
-        Self::start(servers.iter().map(RedisServer::addr), distribution).await
+        let setting = format!("distribution: {distribution}");
+        Self::start(servers.iter().map(RedisServer::addr), &setting).await
     }
 
-    async fn start(servers: impl IntoIterator<Item = SocketAddr>, distribution: &str) -> Self {
+    async fn start(servers: impl IntoIterator<Item = SocketAddr>, setting: &str) -> Self {
         let (port, statistics) = (Port::draw().unwrap(), Port::draw().unwrap());
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("nutcracker.yml");
         let listen = port.addr();
-        let mut settings = format!(
-            "locks:\n  listen: {listen}\n  redis: true\n  distribution: {distribution}\n  servers:\n"
-        );
+        let mut settings =
+            format!("locks:\n  listen: {listen}\n  redis: true\n  {setting}\n  servers:\n");
         for (number, server) in servers.into_iter().enumerate() {
             // With a name, the server gets the same keys on any port.
             settings += &format!("   - {server}:1 server{number}\n");
@@ -281,7 +282,7 @@ async fn a_server_that_closes_its_connections_to_twemproxy_counts_as_an_outage()
         Delivery::ThenClose
     });
     let closing = closing.await;
-    let proxy = Twemproxy::start([closing.addr()], "ketama").await;
+    let proxy = Twemproxy::start([closing.addr()], "").await;
     let preflight = proxy.client().preflight().await;
     assert_eq!(
         preflight.nodes[0].ineligible,
@@ -289,4 +290,17 @@ async fn a_server_that_closes_its_connections_to_twemproxy_counts_as_an_outage()
         "{preflight}"
     );
     assert!(!preflight.to_string().contains("~redlock:*"), "{preflight}");
+}
+
+#[tokio::test]
+async fn the_advice_for_a_twemproxy_with_a_password_gets_the_lock() {
+    let server = RedisServer::start().await.unwrap();
+    command(&server, &["CONFIG", "SET", "requirepass", "secret"]).await;
+    let proxy = Twemproxy::start([server.addr()], "redis_auth: secret").await;
+    let address = proxy.port.addr();
+    for login in ["", "secret@", ":wrong@"] {
+        let error = run_job(&format!("redis://{login}{address}"), &[], 69).await;
+        let start = word_after("start the URL with ", &error).replace("PASSWORD", "secret");
+        run_job(&format!("{start}{address}"), &[], 0).await;
+    }
 }

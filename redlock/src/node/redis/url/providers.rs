@@ -14,6 +14,11 @@ pub(super) fn suggest_url(url: &str) -> Option<String> {
         let advice = "locks cannot use a REST address; write rediss://:PASSWORD@HOST:PORT";
         return Some(advice.to_owned());
     }
+    if scheme(url).is_none() && (url.contains("redis://") || url.contains("rediss://")) {
+        let advice = "write only the URL that starts with redis://, without quotes or the name of \
+            a variable";
+        return Some(advice.to_owned());
+    }
     translate_connection_string(url)
 }
 
@@ -30,12 +35,16 @@ fn translate_connection_string(text: &str) -> Option<String> {
         let mut pairs = options.split(',').filter_map(|pair| pair.split_once('='));
         pairs.find_map(|(key, value)| (key.trim() == name).then_some(value.trim()))
     };
-    // Without a known option, the address might be the start of a login.
-    option("password").or(option("ssl"))?;
-    let has_more_hosts = !options.split(',').next()?.contains('=');
+    // With an `@`, or without a known option, the address might be the start of a login.
+    if text.contains('@') || option("password").or(option("ssl")).is_none() {
+        return None;
+    }
+    let has_more_hosts = options
+        .split_terminator(',')
+        .any(|item| !item.contains('='));
     if has_more_hosts || option("servicename").is_some() {
-        let advice = "a connection string with several hosts or a service needs a URL with \
-            redis+cluster:// or redis+sentinel://";
+        let advice = "write redis://:PASSWORD@HOST:PORT for each independent node, separated by \
+            commas, or one URL with redis+cluster:// or redis+sentinel:// for the hosts of one node";
         return Some(advice.to_owned());
     }
     let port = port.unwrap_or(if asks_for_tls(&text) { "6380" } else { "6379" });

@@ -62,7 +62,7 @@ pub(super) fn keep_tls(url: &str, advice: String) -> String {
 
 /// Whether `text` is a call of `redis-cli` or a similar program.
 pub(super) fn is_command_line(text: &str) -> bool {
-    text.contains("-cli -")
+    text.contains("-cli") && text.contains(" -")
 }
 
 /// Returns the text before `://`, if it can be a scheme.
@@ -113,8 +113,8 @@ pub(super) fn masked(url: &str) -> String {
         .rsplit_once('@')
         .map_or((None, rest), |(login, place)| (Some(login), place));
     let has_parameter = |login: &str| {
-        login.contains('?') && login.contains('=')
-            || login.to_ascii_lowercase().contains("password=")
+        let login = login.to_ascii_lowercase().replace(' ', "");
+        login.contains('?') && login.contains('=') || login.contains("password=")
     };
     if login.is_some_and(has_parameter) {
         // Hide everything after the scheme. The `@` may be inside a password parameter, so the text

@@ -85,6 +85,11 @@ impl Service {
         self.server.signal(signal).unwrap();
     }
 
+    /// Freezes the process, and waits until it has stopped.
+    pub(crate) async fn pause(&self) {
+        self.server.pause().await.unwrap();
+    }
+
     /// Waits for its end, and returns the exit status.
     pub(crate) async fn ended(&self) -> Option<i32> {
         let status = self.server.ended(Duration::from_secs(30)).await;

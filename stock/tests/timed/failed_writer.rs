@@ -64,7 +64,7 @@ async fn a_writer_that_hangs_in_a_transaction_delays_only_the_requests_for_its_r
     };
     let others = async {
         pair.shop.until_at_gate().await;
-        pair.writer.service.signal(Signal::STOP);
+        pair.writer.service.pause().await;
         gate.open().await;
         for number in 1..=20 {
             assert_eq!(buy(sender, 2, &number.to_string()).await, number);

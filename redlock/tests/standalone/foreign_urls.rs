@@ -122,6 +122,7 @@ fn url_formats_of_other_clients_are_rejected_with_the_supported_format() {
             "for each independent node",
         ),
         ("REDIS_URL='rediss://host'", "without quotes"),
+        ("a:1 redis://b:2", "redis://a,redis://b"),
         ("host,ssl=true", "write rediss://host:6380"),
         ("a:1,b:2,ssl=true", "rediss+cluster://"),
         ("a:1,serviceName=locks,password=KEY", "redis+sentinel://"),

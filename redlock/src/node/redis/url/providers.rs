@@ -1,9 +1,10 @@
 //! Advice for the addresses that providers hand out in place of a Redis URL.
 
-use super::PERCENT_ENCODING_ADVICE;
 use super::text::{asks_for_tls, is_command_line, scheme, split_host_and_port};
+use super::{MISSING_COMMA_MESSAGE, PERCENT_ENCODING_ADVICE};
 
-/// Returns advice if the invalid `url` is such an address. The caller adds TLS to it.
+/// Returns advice if the invalid `url` is such an address. The caller changes `redis` to `rediss`
+/// if the address asks for TLS.
 pub(super) fn suggest_url(url: &str) -> Option<String> {
     if is_command_line(url) {
         let advice = "the text is a command line; write only redis://:PASSWORD@HOST:PORT, with any \
@@ -15,14 +16,15 @@ pub(super) fn suggest_url(url: &str) -> Option<String> {
         return Some(advice.to_owned());
     }
     if scheme(url).is_none() && (url.contains("redis://") || url.contains("rediss://")) {
-        let advice = "write only the URL that starts with redis://, without quotes or the name of \
-            a variable";
-        return Some(advice.to_owned());
+        return Some(format!(
+            "each URL must start with its scheme, without quotes or the name of a variable; \
+             {MISSING_COMMA_MESSAGE}"
+        ));
     }
     translate_connection_string(url)
 }
 
-/// Translates a connection string of .NET, such as Azure's `host:6380,password=KEY,ssl=True`.
+/// Translates a .NET connection string, such as Azure's `host:6380,password=KEY,ssl=True`.
 fn translate_connection_string(text: &str) -> Option<String> {
     let text = text.to_ascii_lowercase();
     let rest = match text.split_once("://") {

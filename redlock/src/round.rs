@@ -204,14 +204,14 @@ impl Recipient for Round {
 pub(crate) struct RoundSnapshot {
     pub(crate) tally: Tally,
     pub(crate) responses: Responses,
-    /// Whether the silent nodes have had their time. A round that is decided early does not wait.
+    /// Whether silent nodes count as timed out. They do not if the round was decided early.
     pub(crate) has_waited: bool,
     /// How long the nodes had to respond.
     limit: Duration,
 }
 
 impl RoundSnapshot {
-    /// Returns the nodes that failed, including the silent ones if they have had their time.
+    /// Returns the nodes that failed, including the silent ones if they count as timed out.
     pub(crate) fn failures(&self, nodes: &Nodes) -> Vec<NodeFailure> {
         let lost = NodeError::new(Cause::Protocol, "the node has lost the lock");
         let data = NodeError::new(

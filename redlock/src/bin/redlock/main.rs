@@ -82,7 +82,7 @@ fn run_subcommand(command: &mut Command, output: Output) -> Result<u8, FatalErro
             Command::Run(options) => run::run(options, output).await,
             Command::Inspect(options) => inspect::inspect(options, output).await,
             Command::List(options) => list::list(options, output).await,
-            Command::Watch(options) => watch::watch(options, output).await,
+            Command::Watch(options) => watch::watch(options).await,
             Command::Release(options) => release::release(options, output).await,
             Command::Preflight(options) => preflight::preflight(options, output).await,
             Command::Completions { shell } => print_completions(*shell),

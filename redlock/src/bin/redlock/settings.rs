@@ -12,7 +12,6 @@ use crate::options::{
     suggest_ttl_flags,
 };
 use crate::output::{FatalError, Output};
-use crate::usage::warn_if_months;
 
 const NODES_VAR: &str = "REDLOCK_NODES";
 const MAX_TTL_VAR: &str = "REDLOCK_MAX_TTL";
@@ -236,7 +235,6 @@ pub(crate) fn fill_max_ttl_from_env(options: &mut NodeOptions) -> Result<(), Fat
     {
         let invalid = |why: String| invalid_variable(MAX_TTL_VAR, &text, &why);
         options.max_ttl = Some(parse_time(&text).map_err(invalid)?);
-        warn_if_months(MAX_TTL_VAR, &text, Output::new(options.json));
     }
     Ok(())
 }

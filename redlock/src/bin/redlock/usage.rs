@@ -1,6 +1,6 @@
 //! Adds hints for common mistakes in a command line.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, CommandFactory as _};
@@ -85,20 +85,17 @@ pub(crate) fn warn_of_months(output: Output) {
         .into_iter()
         .flat_map(clap::Command::get_arguments);
     for option in options.filter(is_time) {
-        let flag = format!("--{}", option.get_long().unwrap_or_default());
-        for time in values.get_raw(option.get_id().as_str()).unwrap_or_default() {
-            warn_if_months(&flag, &time.to_string_lossy(), output);
+        let flag = option.get_long().unwrap_or_default();
+        let times = values.get_raw(option.get_id().as_str()).unwrap_or_default();
+        for time in times
+            .filter_map(OsStr::to_str)
+            .filter(|time| time.contains('M'))
+        {
+            let minutes = time.replace('M', "m");
+            output.warn(&format!(
+                "--{flag}: the M in `{time}` means months; for minutes, write `{minutes}`"
+            ));
         }
-    }
-}
-
-/// Warns if the valid `time` of this option or variable has the unit `M`.
-pub(crate) fn warn_if_months(setting: &str, time: &str, output: Output) {
-    if time.contains('M') {
-        let minutes = time.replace('M', "m");
-        output.warn(&format!(
-            "{setting}: the M in `{time}` means months; for minutes, write `{minutes}`"
-        ));
     }
 }
 

@@ -6,15 +6,13 @@ use redlock::{Cause, LockState};
 use serde_json::{Value, json};
 
 use crate::options;
-use crate::output::{self, FatalError, Output};
+use crate::output::{self, FatalError};
 use crate::settings::NodeUrls;
 use crate::status::OK;
-use crate::usage::warn_if_pattern;
 
-pub(crate) async fn watch(options: &options::Watch, output: Output) -> Result<u8, FatalError> {
+pub(crate) async fn watch(options: &options::Watch) -> Result<u8, FatalError> {
     let redlock = NodeUrls::read(&options.nodes)?.build_read_only_manager(&options.nodes)?;
     let resource = options.resource.as_str();
-    warn_if_pattern(resource, output);
     let mut watch = redlock.watch(resource);
     loop {
         let state = watch.changed().await;

@@ -32,14 +32,14 @@ pub(in crate::lock) struct TieHistory {
     /// The latest tie. Other failures do not clear it, because its values may be a holder's, which
     /// the task would then take for a new rival's.
     last_tie: Option<Tie>,
-    /// Since when every attempt has given up.
+    /// The start of the current streak of attempts that gave up.
     giving_up_since: Option<Moment>,
 }
 
 /// What an attempt does about the nodes that have not responded.
 #[derive(Clone, Copy)]
 pub(super) enum SplitDecision {
-    /// It waits for as long as their votes can be expected.
+    /// It waits until they respond, time out or are known to hang.
     WaitInFull,
     /// It counts on a retry, although they might still grant the lock.
     GiveUp { attempt_start: Moment },

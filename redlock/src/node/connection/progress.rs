@@ -90,15 +90,16 @@ impl ConnectProgress {
         if record.since.elapsed() < record.longest {
             return record.slowest.to_string();
         }
-        let explanation = record.explanation.clone();
-        explanation.unwrap_or_else(|| match (record.current, &record.tls_advice) {
-            (
-                step @ (ConnectStep::Lookup | ConnectStep::Socket | ConnectStep::FirstResponse),
-                _,
-            )
-            | (step, None) => step.to_string(),
-            (step, Some(advice)) => format!("{step}; {advice}"),
-        })
+        let step = record.current;
+        let is_unrelated_to_tls = matches!(
+            step,
+            ConnectStep::Lookup | ConnectStep::Socket | ConnectStep::FirstResponse
+        );
+        match (&record.explanation, &record.tls_advice) {
+            (Some(explanation), _) => explanation.clone(),
+            (None, Some(advice)) if !is_unrelated_to_tls => format!("{step}; {advice}"),
+            (None, _) => step.to_string(),
+        }
     }
 
     /// Returns the error for an attempt that has not connected within `limit`.

@@ -18,7 +18,7 @@ pub(super) enum ServerRole {
 }
 
 impl ServerRole {
-    /// Returns the advice for a login that the server at `address` has rejected or missed.
+    /// Returns the advice for a wrong or missing login to the server at `address`.
     pub(super) fn login_advice(self, address: &ConnectionAddr) -> String {
         match (self, address) {
             #[cfg(feature = "sentinel")]

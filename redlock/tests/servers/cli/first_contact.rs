@@ -74,3 +74,16 @@ async fn the_advice_for_the_wrong_kind_of_url_keeps_tls() {
         assert_eq!(word_after("write ", &error), "rediss://");
     }
 }
+
+#[tokio::test]
+async fn the_advice_for_a_unix_socket_with_a_password_gets_the_lock() {
+    let folder = tempfile::tempdir().unwrap();
+    let socket = format!("{}/redis.sock", folder.path().display());
+    let builder = RedisServer::builder().arg("--unixsocket").arg(&socket);
+    let server = builder.start().await.unwrap();
+    command(&server, &["CONFIG", "SET", "requirepass", "secret"]).await;
+    let url = format!("unix://{socket}");
+    let error = run_job(&url, &[], 69).await;
+    let login = word_after("end of the URL: ", &error).replace("PASSWORD", "secret");
+    run_job(&(url + &login), &[], 0).await;
+}

@@ -11,8 +11,8 @@ use testkit::{Delivery, PATIENCE, Proxy, RedisCluster, RedisServer, eventually};
 
 use crate::support::full_node::fill;
 use crate::support::{
-    NODE_TIMEOUT, SECOND, builder_for, command, connected, logs, millis, scripts_run, unguarded,
-    warm_up,
+    NODE_TIMEOUT, SECOND, builder_for, command, commands_run, connected, logs, millis, scripts_run,
+    unguarded, warm_up,
 };
 
 #[tokio::test]
@@ -143,23 +143,31 @@ async fn preflight_does_not_pass_a_node_that_leaves_the_check_for_sharding_unans
 #[tokio::test]
 async fn preflight_always_finds_a_sharding_proxy_to_which_the_client_sends_shared_calls() {
     let server = RedisServer::start().await.unwrap();
-    let route_by_first_key = |_, bytes: &mut Vec<u8>| {
+    let fails_next_read = Arc::new(AtomicBool::new(false));
+    let in_hook = Arc::clone(&fails_next_read);
+    let route_by_first_key = move |_, bytes: &mut Vec<u8>| {
         let text = String::from_utf8_lossy(bytes);
         let mut lines: Vec<_> = text.split("\r\n").map(str::to_owned).collect();
         for start in 0..lines.len().saturating_sub(8) {
             if lines[start + 2] == "EVALSHA" {
                 let shard = lines[start + 8].bytes().map(usize::from).sum::<usize>() % 3;
                 lines[start].insert_str(0, &format!("CLIENT REPLY SKIP\r\nSELECT {shard}\r\n"));
+                if text.contains("inspect 1 ") && in_hook.swap(false, Ordering::SeqCst) {
+                    // The server rejects a call with this as its number of keys.
+                    lines[start + 6] = "?".to_owned();
+                }
             }
         }
         *bytes = lines.join("\r\n").into_bytes();
         Delivery::Whole
     };
     let proxy = Proxy::with_hook(server.addr(), route_by_first_key).await;
-    for _ in 0..20 {
+    for has_failed_read in [false, true].repeat(10) {
+        fails_next_read.store(has_failed_read, Ordering::SeqCst);
         let builder = unguarded().nodes([format!("redis://{}", proxy.addr())]);
         let preflight = builder.build().unwrap().preflight().await;
         assert!(preflight.has_sharding_proxy(), "{preflight}");
+        assert!(!fails_next_read.load(Ordering::SeqCst));
     }
 }
 
@@ -173,4 +181,15 @@ async fn preflight_does_not_keep_probing_a_full_server_for_sharding() {
     assert!(!preflight.has_quorum(), "{preflight}");
     let calls = scripts_run(&servers[0]).await - before;
     assert!(calls < 12, "{calls} calls");
+}
+
+/// The hash tag puts all keys into one slot, so the cluster would accept the probe's 64 keys.
+#[tokio::test]
+async fn preflight_does_not_probe_a_whole_cluster_for_sharding() {
+    let cluster = RedisCluster::of_one_shard().await.unwrap();
+    let builder = unguarded().nodes([cluster.url()]).key_prefix("{app}:");
+    let preflight = builder.build().unwrap().preflight().await;
+    assert!(preflight.has_quorum(), "{preflight}");
+    let keys_set = commands_run(&cluster.shards()[0], "set").await;
+    assert!((1..64).contains(&keys_set), "{keys_set} keys");
 }

@@ -216,6 +216,8 @@ async fn lock_any_reports_an_outage_as_unavailable_instead_of_contended() {
     nodes[..2].iter().for_each(SimNode::stop);
     let error = redlock.try_lock_any(names(8)).await.unwrap_err();
     assert!(matches!(error, LockError::Unavailable { .. }), "{error}");
+    sleep(SECOND).await;
+    assert_eq!(nodes[2].counts().grants, 1, "no second name is tried");
     let error = redlock.lock_any(names(8)).await.unwrap_err();
     assert!(!error.is_contended(), "{error}");
 }

@@ -118,6 +118,7 @@ async fn a_full_reader_list_blocks_a_new_process_but_not_a_listed_one() {
         error,
         LockError::Contended {
             too_many_readers: true,
+            is_shared: true,
             ..
         }
     ));

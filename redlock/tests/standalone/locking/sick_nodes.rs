@@ -77,6 +77,15 @@ async fn a_name_with_a_stale_key_on_a_quick_node_is_granted_through_a_distant_on
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_split_is_decided_without_a_retry_if_the_last_node_is_only_a_little_slower() {
+    let round_trip = millis(4);
+    let (redlock, _stale) = split_nodes(3, round_trip, SECOND).await;
+    let began = Instant::now();
+    let _guard = redlock.lock("job").await.unwrap();
+    assert_eq!(began.elapsed(), round_trip);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_request_that_loses_next_to_a_frozen_node_reports_contention_without_waiting_for_it() {
     for (count, sick_for) in [(3, SECOND), (3, 6 * SECOND), (5, SECOND), (5, 6 * SECOND)] {
         for request in REQUESTS {

@@ -302,3 +302,72 @@ impl Candidate {
         Ok(ElectionResult::Lost(self.peer.insert(peer).clone()))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures_util::FutureExt as _;
+    use redlock::SimNode;
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::forwarding::advertise::ListenerInfo;
+    use crate::store::instances::Endpoint;
+
+    /// Returns a registered instance that has just won the election, and its lease.
+    async fn winner(folder: &TempDir) -> (Candidate, Guard) {
+        let url = format!("sqlite:{}", folder.path().join("stock.db").display());
+        let store = crate::store::open(&url.parse().unwrap()).await.unwrap();
+        store.migrate().await.unwrap();
+        let listener = ListenerInfo {
+            address: None,
+            bound: "127.0.0.1:0".parse().unwrap(),
+            certificate: None,
+        };
+        let endpoint = Endpoint {
+            address: listener.bound.to_string(),
+            certificate: None,
+        };
+        let member = Member::new(store.clone(), &listener).unwrap();
+        let name = member.identity.public_key_hex();
+        store.register_instance(name, &endpoint).await.unwrap();
+        let builder = Redlock::builder().node(SimNode::new("a"));
+        let mut candidate = Candidate {
+            member: Arc::new(member),
+            redlock: builder
+                .node_timeout(Duration::from_secs(2))
+                .build()
+                .unwrap(),
+            shop: None,
+            peer: None,
+            free_since: None,
+        };
+        let Ok(ElectionResult::Won(lease)) = candidate.find_or_become_writer().await else {
+            panic!("the only candidate has not won");
+        };
+        (candidate, lease)
+    }
+
+    #[tokio::test]
+    async fn a_writer_that_resigns_stays_out_of_the_election_for_a_while() {
+        let folder = TempDir::new().unwrap();
+        let (mut candidate, lease) = winner(&folder).await;
+        let election = Election::new();
+        let mut term = pin!(election.act_as_writer(lease, &mut candidate));
+        assert!(term.as_mut().now_or_never().is_none() && election.is_writer());
+        let resigned_at = Instant::now();
+        election.resign();
+        assert!(term.as_mut().now_or_never().is_none() && !election.is_writer());
+        term.await;
+        assert!(resigned_at.elapsed() >= ELECTION_PAUSE_AFTER_FAILED_COMMIT);
+    }
+
+    #[tokio::test]
+    async fn an_instance_that_finds_its_own_old_key_does_not_forward_to_itself() {
+        let folder = TempDir::new().unwrap();
+        let (mut candidate, _old_key) = winner(&folder).await;
+        let result = candidate.find_or_become_writer().await;
+        assert!(matches!(result, Ok(ElectionResult::Undecided)));
+    }
+}

@@ -66,3 +66,9 @@ impl Fence {
         Ok(())
     }
 }
+
+// These tests live inside the crate because they use private items. They need a database server.
+#[cfg(all(test, feature = "server-tests"))]
+mod tests {
+    mod servers;
+}

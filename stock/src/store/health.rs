@@ -181,5 +181,13 @@ mod tests {
         let _writing = other.begin().await.unwrap();
         set_on_writer(&store, "PRAGMA busy_timeout = 0").await;
         store.check_writable().await.unwrap();
+
+        // No commit has finished, but a healthy file still gets no trial commit.
+        store.check_writes().await.unwrap();
+        assert!(
+            !store.commits_hang(),
+            "a trial waited for the other process"
+        );
+        assert!(store.transactions.commit_tracker().needs_trial_commit());
     }
 }

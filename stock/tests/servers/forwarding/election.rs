@@ -1,6 +1,9 @@
 //! Which instance is the writer.
 
+use std::time::Duration;
+
 use testkit::eventually;
+use tokio::time::timeout;
 
 use crate::support::backends::locks;
 use crate::support::shop::{Pair, SENT, Shop, figure, keep_hot, until_forwarded};
@@ -60,10 +63,12 @@ async fn a_deployment_that_loses_its_id_during_a_sale_elects_a_writer_again() {
     let loss = "DELETE FROM stock_instances; DELETE FROM stock_facts WHERE name = 'shop'";
     pair.shop.database.query(loss).await.unwrap();
 
+    // The limit ends before the instances renew their rows anyway, 30 s after their start.
+    let registered = timeout(Duration::from_secs(20), pair.shop.registered(2));
+    registered.await.expect("both register again at once");
     let program = locks(&pair.shop.nodes);
     let is_released = async || program.inspect(&*former_lease).await.holder().is_none();
     eventually(is_released).await;
-    pair.shop.registered(2).await;
     let sent =
         async || figure(&pair.sender.client, SENT).await + figure(&pair.writer.client, SENT).await;
     let before = sent().await;

@@ -57,6 +57,13 @@ async fn a_regroup_import_moves_the_records_of_all_warehouses_to_the_new_product
         .has_error("stock: file.csv", "--regroup");
     shop.apply_with(file, &REGROUP).await.is_clean();
     assert_eq!(products(&shop).await, [7, 7]);
+
+    // A row without a quantity neither repeats nor contradicts its record's other row.
+    let file = "sku,warehouse,product_id,qty\nA,1,8,\nA,1,8,3\n";
+    let said = shop.apply_with(file, &REGROUP).await;
+    said.is(0, "0 created, 1 reset, 0 unchanged, 2 regrouped")
+        .is_clean();
+    assert_eq!(products(&shop).await, [8, 8]);
 }
 
 #[tokio::test]

@@ -107,7 +107,7 @@ fn is_debian() -> bool {
         .any(|line| line.contains("debian") || line.contains("ubuntu"))
 }
 
-fn is_root() -> bool {
+pub(crate) fn is_root() -> bool {
     let id = Command::new("id").arg("-u").output();
     id.is_ok_and(|output| output.stdout.trim_ascii() == b"0")
 }

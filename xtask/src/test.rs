@@ -48,6 +48,9 @@ const WORKSPACE: &str = "--workspace";
 /// The variable for the number of parallel tests.
 const THREADS: &str = "NEXTEST_TEST_THREADS";
 
+/// The module of the tests that only root can run.
+const ROOT_TESTS: &str = "other_users";
+
 /// The crates that `--quick` knows, each with the programs that its tests are in.
 const QUICK: [(&str, &[&str]); 2] = [("redlock", &["redlock-tests"]), ("stock", &["stock-tests"])];
 
@@ -130,6 +133,7 @@ fn run_long(options: &Options) -> anyhow::Result<ExitCode> {
         python: Some(python),
         oldest_redis: Some(oldest_redis::provide()),
         no_containers,
+        lacks_root: !setup::is_root(),
     };
     run_tests_with(&suites::long(), &provided)
 }
@@ -156,6 +160,7 @@ fn run_chosen(options: &Options) -> anyhow::Result<ExitCode> {
             .any(needs_oldest_redis)
             .then(oldest_redis::provide),
         no_containers,
+        lacks_root: tests.iter().any(needs_root) && !setup::is_root(),
     };
     run_tests_with(&options.runner, &provided)
 }
@@ -168,6 +173,8 @@ struct Provided {
     oldest_redis: Option<Result<oldest_redis::Source, String>>,
     /// Why container tests cannot run.
     no_containers: Option<String>,
+    /// Whether a chosen test needs root, and this is another user.
+    lacks_root: bool,
 }
 
 impl Provided {
@@ -175,6 +182,7 @@ impl Provided {
     fn lacks(&self, test: &Test) -> Option<&str> {
         match &self.oldest_redis {
             Some(Err(reason)) if needs_oldest_redis(test) => Some(reason),
+            _ if self.lacks_root && needs_root(test) => Some("it needs root"),
             _ => self
                 .no_containers
                 .as_deref()
@@ -185,6 +193,10 @@ impl Provided {
 
 fn needs_oldest_redis(test: &Test) -> bool {
     test.is_in(oldest_redis::TESTS)
+}
+
+fn needs_root(test: &Test) -> bool {
+    test.is_in(ROOT_TESTS)
 }
 
 fn needs_containers(test: &Test) -> bool {
@@ -207,8 +219,8 @@ fn why_no_containers(options: &Options) -> anyhow::Result<Option<String>> {
 
 /// Runs the tests that these arguments of the runner choose.
 fn run_tests_with(choice: &[String], provided: &Provided) -> anyhow::Result<ExitCode> {
-    let mut is_complete = provided.no_containers.is_none();
-    let mut command = runner(if is_complete {
+    let has_containers = provided.no_containers.is_none();
+    let mut command = runner(if has_containers {
         "default"
     } else {
         "without-containers"
@@ -225,22 +237,27 @@ fn run_tests_with(choice: &[String], provided: &Provided) -> anyhow::Result<Exit
     let mut arguments = choice.to_vec();
     match &provided.oldest_redis {
         Some(Ok(source)) => source.pass_to(&mut command),
-        Some(Err(_)) => {
-            is_complete = false;
-            if !arguments.iter().any(|argument| argument == "--") {
-                arguments.push("--".to_owned());
-            }
-            arguments.extend(["--skip".to_owned(), format!("{}::", oldest_redis::TESTS)]);
-        }
+        Some(Err(_)) => skip_module(oldest_redis::TESTS, &mut arguments),
         None => {}
     }
-    if is_complete {
+    if provided.lacks_root {
+        skip_module(ROOT_TESTS, &mut arguments);
+    }
+    if has_containers && arguments == choice {
         return Ok(code(command.args(arguments).status()?));
     }
     let chosen = selection::list(choice)?;
     let not_run = |test| Some(format!("     NOT RUN {test}: {}", provided.lacks(test)?));
     let left_out: Vec<_> = chosen.iter().filter_map(not_run).collect();
     Ok(code(without(&left_out, command, &arguments)?))
+}
+
+/// Extends the runner's arguments, so that it skips the tests in `module`.
+fn skip_module(module: &str, arguments: &mut Vec<String>) {
+    if !arguments.iter().any(|argument| argument == "--") {
+        arguments.push("--".to_owned());
+    }
+    arguments.extend(["--skip".to_owned(), format!("{module}::")]);
 }
 
 /// Builds the tests of these packages and targets.

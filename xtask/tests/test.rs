@@ -8,6 +8,7 @@ use std::process::Command;
 const STANDALONE: &str = "redlock::redlock-tests standalone::settings::ttls";
 const CONTAINER: &str = "redlock::redlock-tests containers::nodes::conformance::redis_8";
 const OLDEST: &str = "redlock::redlock-tests system::redis_6_2::users";
+const AS_ROOT: &str = "redlock::redlock-tests system::cli::other_users::jobs";
 
 const CARGO: &str = r#"#!/bin/sh
 case $2 in
@@ -74,6 +75,18 @@ fn tests_of_redis_6_2_without_micromamba_and_image_are_listed_as_not_run() {
     assert!(said.contains("filter -- --skip redis_6_2::"), "{said}");
     assert!(
         said.contains(&format!("NOT RUN {OLDEST}: Redis 6.2 is left out")),
+        "{said}"
+    );
+    assert_eq!(said.matches("NOT RUN").count(), 1, "{said}");
+}
+
+#[test]
+fn tests_that_need_root_are_listed_as_not_run_for_other_users() {
+    let (success, said) = xtask(&[STANDALONE, AS_ROOT], &[]);
+    assert!(success, "{said}");
+    assert!(said.contains("filter -- --skip other_users::"), "{said}");
+    assert!(
+        said.contains(&format!("NOT RUN {AS_ROOT}: it needs root")),
         "{said}"
     );
     assert_eq!(said.matches("NOT RUN").count(), 1, "{said}");

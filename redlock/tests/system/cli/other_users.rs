@@ -13,9 +13,10 @@ const USER: &str = "setpriv --reuid 65534 --inh-caps +setuid,+dac_override \
 
 #[tokio::test]
 async fn a_job_process_of_another_user_is_reported_at_once_and_again_at_lock_loss() {
-    if !rustix::process::geteuid().is_root() {
-        return println!("NOT RUN: only root can start processes of two users");
-    }
+    assert!(
+        rustix::process::geteuid().is_root(),
+        "only root can start processes of two users; `cargo xtask test` skips this test for others"
+    );
     let node = RedisServer::start().await.unwrap();
     let jobs = Jobs::new(&node.url());
     let open = std::fs::Permissions::from_mode(0o777);

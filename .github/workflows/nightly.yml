@@ -30,7 +30,11 @@ jobs:
       - uses: ./.github/actions/setup
       - if: matrix.check == 'oldest-rust'
         run: rustup toolchain install 1.88 --profile minimal
-      - run: cargo xtask prerelease ${{ matrix.check }}
+      - if: matrix.check != 'beside'
+        run: cargo xtask prerelease ${{ matrix.check }}
+      # `prerelease` would run only three of the releases.
+      - if: matrix.check == 'beside'
+        run: cargo xtask beside
 
   # These checks start containers, so they cannot run inside one.
   containers:

@@ -9,14 +9,26 @@ use anyhow::{Context, ensure};
 use crate::command::{announce, cargo, root, run, target};
 use crate::{api, needs, recordings, setup};
 
-/// The releases without a recording of their own, because they added no API, route or format.
-const UNRECORDED_RELEASES: [&str; 2] = ["9bff7ae", "24c7cae"];
+/// The commits of all releases, oldest first.
+const RELEASES: &[&str] = &[
+    "cbd55d1", "171aedf", "94fae6b", "e679729", "0db8fac", "bf6aa31", "7c786e9", "8560ba5",
+    "edf4972", "9bff7ae", "24c7cae",
+];
 
 /// The options of `cargo xtask beside`.
-#[derive(Debug, Default, clap::Args)]
+#[derive(Debug, clap::Args)]
 pub(crate) struct Beside {
     /// Commits or tags [default: every release].
     releases: Vec<String>,
+}
+
+impl Beside {
+    /// The releases for `prerelease`. Each takes minutes to build, so the nightly job has the rest.
+    pub(crate) fn oldest_and_newest_two() -> Self {
+        let chosen = [0, RELEASES.len() - 2, RELEASES.len() - 1];
+        let releases = chosen.map(|index| RELEASES[index].to_owned()).into();
+        Self { releases }
+    }
 }
 
 /// The options of `cargo xtask bench`.
@@ -40,8 +52,7 @@ pub(crate) struct Record {
 pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<()> {
     let mut releases = options.releases.clone();
     if releases.is_empty() {
-        releases.extend(recordings::list()?.into_iter().map(|(name, _)| name));
-        releases.extend(UNRECORDED_RELEASES.map(str::to_owned));
+        releases.extend(RELEASES.iter().copied().map(str::to_owned));
     }
     setup::nextest()?;
     setup::install(&setup::packages_to_install(&needs::SHORT)?)?;
@@ -174,4 +185,23 @@ fn commit(release: &str) -> anyhow::Result<String> {
          `git fetch --unshallow`"
     );
     Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_list_of_releases_matches_the_table_of_recordings() {
+        let page = fs::read_to_string(root().join("tests/releases/README.md")).unwrap();
+        let rows = page.lines().filter(|line| line.contains("](recorded/"));
+        let commits: Vec<_> = rows
+            .rev()
+            .filter_map(|row| row.split(" | ").nth(1))
+            .collect();
+        assert_eq!(commits, RELEASES);
+        for (name, _) in recordings::list().unwrap() {
+            assert!(page.contains(&format!("](recorded/{name})")), "{name}");
+        }
+    }
 }

@@ -226,4 +226,6 @@ pub(in crate::store) async fn try_hold_expiry_lock(
 
 // These tests live inside the crate because they use private items. They need a database server.
 #[cfg(all(test, feature = "server-tests"))]
-mod servers;
+mod tests {
+    mod servers;
+}

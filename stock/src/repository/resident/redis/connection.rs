@@ -16,7 +16,9 @@ use crate::redis::connection::{self, ReconnectBackoff};
 
 // These tests live inside the crate because they use private items. They need a Redis server.
 #[cfg(all(test, feature = "server-tests"))]
-mod servers;
+mod tests {
+    mod servers;
+}
 
 /// How long the client waits for a response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);

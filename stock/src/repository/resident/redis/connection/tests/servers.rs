@@ -5,7 +5,7 @@
 use redis::{ErrorKind, IntoConnectionInfo as _, RedisError};
 use testkit::{RedisServer, eventually};
 
-use super::Connector;
+use crate::repository::resident::redis::connection::Connector;
 
 /// Once a command has got its response on a new connection, nothing can arrive on the old one any
 /// more.

@@ -7,10 +7,10 @@ use sqlx::{AssertSqlSafe, Executor as _, Row as _};
 use testkit::{Proxy, SqlDatabase, eventually};
 use tokio::time::{sleep, sleep_until};
 
-use super::connect::SessionSetup;
-use super::pool::{LastServerRejection, MAX_IDLE_WITHOUT_PING};
-use super::*;
 use crate::domain::operation::{Quantity, StockKey};
+use crate::store::db::mysql::connect::SessionSetup;
+use crate::store::db::mysql::pool::{LastServerRejection, MAX_IDLE_WITHOUT_PING};
+use crate::store::db::mysql::*;
 use crate::store::{DatabaseUrl, Writers};
 
 fn writers(url: &MySqlUrl, access: Access) -> MySqlPool {

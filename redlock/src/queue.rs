@@ -7,9 +7,9 @@
 
 mod backoff;
 mod fairness;
+mod fairness_without_notices;
 mod fast_path;
 mod first_readers;
-mod pauses;
 mod retry;
 mod ticket;
 mod tickets;
@@ -24,8 +24,8 @@ use parking_lot::Mutex;
 
 pub(crate) use self::backoff::RetryHints;
 use self::fairness::Fairness;
+use self::fairness_without_notices::FairnessPauses;
 pub(crate) use self::first_readers::FirstReaders;
-use self::pauses::FairnessPauses;
 use self::retry::{ExpectedLockState, RetrySchedule};
 use self::ticket::Waiter;
 pub(crate) use self::tickets::{Tickets, Turn};

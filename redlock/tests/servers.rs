@@ -6,4 +6,4 @@ mod diagnostics;
 mod leases;
 mod locking;
 mod nodes;
-mod releases;
+mod releasing;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::pauses::max_waiter_poll_interval;
+use super::fairness_without_notices::max_waiter_poll_interval;
 use crate::clock::Moment;
 use crate::failpoint::planted;
 use crate::rng::Rng;

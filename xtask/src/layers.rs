@@ -1,23 +1,23 @@
 //! Checks the layers: a file imports only from its own layer or lower ones, and no imports run in a
-//! circle.
+//! cycle.
 
 use std::path::Path;
 
 use anyhow::ensure;
 
-use crate::circles;
+use crate::import_cycles;
 use crate::imports::Imports;
 
 /// The layers of a crate from top to bottom, each with its modules.
-struct House {
+struct CrateLayers {
     /// The folder of `lib.rs`, from the root of the workspace.
     source: &'static str,
     layers: &'static [&'static [&'static str]],
 }
 
-const HOUSES: [House; 2] = [REDLOCK, STOCK];
+const LAYERED_CRATES: [CrateLayers; 2] = [REDLOCK, STOCK];
 
-/// Programs and benches have no layers, and are checked only for circles.
+/// Programs and benches have no layers, and are checked only for cycles.
 const PROGRAMS: [&str; 4] = [
     "redlock/benches",
     "redlock/src/bin/redlock",
@@ -25,7 +25,7 @@ const PROGRAMS: [&str; 4] = [
     "xtask/src",
 ];
 
-const REDLOCK: House = House {
+const REDLOCK: CrateLayers = CrateLayers {
     source: "redlock/src",
     layers: &[
         &["manager"],
@@ -42,7 +42,7 @@ const REDLOCK: House = House {
     ],
 };
 
-const STOCK: House = House {
+const STOCK: CrateLayers = CrateLayers {
     source: "stock/src",
     layers: &[
         &["cli"],
@@ -67,27 +67,30 @@ const STOCK: House = House {
 ///
 /// # Errors
 ///
-/// Lists all modules that import from a higher layer or in a circle, or belong to no layer.
+/// Lists all modules that import from a higher layer or in a cycle, or belong to no layer.
 pub(crate) fn check(root: &Path) -> anyhow::Result<()> {
     let mut wrong = Vec::new();
     let mut note = |source: &str, faults: Vec<String>| {
         wrong.extend(faults.iter().map(|fault| format!("{source}: {fault}")));
     };
-    for house in HOUSES {
-        let imports = Imports::read(&root.join(house.source))?;
-        note(house.source, house.judge(&imports));
-        note(house.source, circles::find(&imports));
+    for layers in LAYERED_CRATES {
+        let imports = Imports::read(&root.join(layers.source))?;
+        note(layers.source, layers.find_violations(&imports));
+        note(layers.source, import_cycles::find(&imports));
     }
     for source in PROGRAMS {
-        note(source, circles::find(&Imports::read(&root.join(source))?));
+        note(
+            source,
+            import_cycles::find(&Imports::read(&root.join(source))?),
+        );
     }
     ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
     Ok(())
 }
 
-impl House {
+impl CrateLayers {
     /// Describes the forbidden imports. The root of the crate is above all layers, and left out.
-    fn judge(&self, imports: &Imports) -> Vec<String> {
+    fn find_violations(&self, imports: &Imports) -> Vec<String> {
         let layer_of = |module: &[String]| {
             let name = module.first()?.as_str();
             self.layers.iter().position(|layer| layer.contains(&name))
@@ -117,14 +120,14 @@ impl House {
 mod tests {
     use super::*;
 
-    const HOUSE: House = House {
+    const LAYERS: CrateLayers = CrateLayers {
         source: "",
         layers: &[&["top"], &["middle", "beside"], &["bottom"]],
     };
 
-    fn judge(module: &str, code: &str) -> Vec<String> {
+    fn find_violations(module: &str, code: &str) -> Vec<String> {
         let modules = [("top", ""), ("beside", ""), ("bottom", ""), (module, code)];
-        HOUSE.judge(&Imports::of(&modules))
+        LAYERS.find_violations(&Imports::of(&modules))
     }
 
     #[test]
@@ -135,15 +138,19 @@ mod tests {
             "// see crate::top::C",
             "",
         ] {
-            assert_eq!(judge("middle", allowed), Vec::<String>::new(), "{allowed}");
+            assert_eq!(
+                find_violations("middle", allowed),
+                Vec::<String>::new(),
+                "{allowed}"
+            );
         }
         for wrong in [
             "use crate::top::C;",
             "let c = crate::top::c();",
             "use crate::{\n    bottom::{A, B},\n    top::C,\n};",
         ] {
-            assert_eq!(judge("middle", wrong).len(), 1, "{wrong}");
+            assert_eq!(find_violations("middle", wrong).len(), 1, "{wrong}");
         }
-        assert_eq!(judge("new", ""), ["`new` belongs to no layer"]);
+        assert_eq!(find_violations("new", ""), ["`new` belongs to no layer"]);
     }
 }

@@ -27,7 +27,7 @@ const PYTHON: [&str; 1] = ["stock/tests/system/python_client.py"];
 pub(crate) fn check_all() -> anyhow::Result<()> {
     announce("formatting");
     run(&mut cargo(&["format", "--check"]))?;
-    announce("layers and import circles");
+    announce("layers and import cycles");
     layers::check(&root())?;
     setup::install(&setup::packages_to_install(&needs::LINT)?)?;
     announce("Lua");

@@ -3,10 +3,10 @@
 mod api;
 mod archive;
 mod chaos;
-mod circles;
 mod command;
 mod containers;
 mod features;
+mod import_cycles;
 mod imports;
 mod layers;
 mod lint;

@@ -1,4 +1,4 @@
-//! Finds import circles: modules beside each other that need each other, directly or through
+//! Finds import cycles: modules beside each other that need each other, directly or through
 //! others.
 //!
 //! A module counts together with its children, so it may share types with them.
@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::imports::{Imports, Names};
 
-/// Describes each import that is a part of a circle.
+/// Describes each import that is a part of a cycle.
 pub(crate) fn find(imports: &Imports) -> Vec<String> {
     let mut needs: BTreeMap<&[String], BTreeSet<&[String]>> = BTreeMap::new();
     let pairs = imports.pairs();
@@ -27,7 +27,7 @@ pub(crate) fn find(imports: &Imports) -> Vec<String> {
         .iter()
         .filter(|(from, to)| neighbours(from, to).is_some_and(leads_back))
         .map(|(from, to)| (from.join("::"), to.join("::")))
-        .map(|(from, to)| format!("`{from}` imports from `{to}`, in a circle"))
+        .map(|(from, to)| format!("`{from}` imports from `{to}`, in a cycle"))
         .collect()
 }
 
@@ -55,9 +55,9 @@ mod tests {
         assert_eq!(
             find(&Imports::of(&modules)),
             [
-                "`top::a` imports from `top::b`, in a circle",
-                "`top::b::child` imports from `top::c`, in a circle",
-                "`top::c` imports from `top::a`, in a circle",
+                "`top::a` imports from `top::b`, in a cycle",
+                "`top::b::child` imports from `top::c`, in a cycle",
+                "`top::c` imports from `top::a`, in a cycle",
             ]
         );
     }

@@ -31,7 +31,7 @@ impl Store {
             DatabaseUrl::Sqlite(_) => Some("sqlite".to_owned()),
         };
         loop {
-            let checked = self.check_writes().await;
+            let checked = self.run_health_check().await;
             if let Some(host) = single_host.clone() {
                 let is_up = checked.as_ref().err().is_none_or(leaves_reads_working);
                 gauge!("stock_database_up", "host" => host).set(f64::from(is_up));
@@ -63,7 +63,7 @@ impl Store {
     /// Fails if the database rejects writes. Changes nothing.
     pub(crate) async fn check_writable(&self) -> Result<(), StoreError> {
         if !matches!(self.url, DatabaseUrl::Sqlite(_)) {
-            return self.check_accepts_writes().await;
+            return self.probe_mysql_with_no_op_write().await;
         }
         // SQLite opens a file that it may not write as read-only, without an error. So try the
         // connection that writes, but only while in doubt, because the trial queues behind the real
@@ -87,7 +87,7 @@ impl Store {
 
     /// Fails if the database rejects writes. Makes a trial commit if no recent commit shows that
     /// commits finish.
-    async fn check_writes(&self) -> Result<(), StoreError> {
+    async fn run_health_check(&self) -> Result<(), StoreError> {
         self.check_writable().await?;
         if matches!(self.url, DatabaseUrl::Sqlite(_)) {
             // While SQLite is healthy, only read, because a trial write would queue behind the real
@@ -183,7 +183,7 @@ mod tests {
         store.check_writable().await.unwrap();
 
         // No commit has finished, but a healthy file still gets no trial commit.
-        store.check_writes().await.unwrap();
+        store.run_health_check().await.unwrap();
         assert!(
             !store.commits_hang(),
             "a trial waited for the other process"

@@ -70,12 +70,12 @@ impl Store {
     /// Returns true if there are any such newer migrations.
     pub async fn check_schema(&self) -> Result<bool, StoreError> {
         let is_newer = self.check_migrations_and_detect_newer().await?;
-        self.check_accepts_writes().await?;
+        self.probe_mysql_with_no_op_write().await?;
         Ok(is_newer)
     }
 
     /// Fails if the server rejects writes. Changes nothing.
-    pub(super) async fn check_accepts_writes(&self) -> Result<(), StoreError> {
+    pub(super) async fn probe_mysql_with_no_op_write(&self) -> Result<(), StoreError> {
         // Skip the trial on SQLite, where it would have to wait behind the real writes.
         if let Pool::MySql(..) = &self.transactions {
             self.execute_in_one_round_trip(Statement::new(&NO_OP_WRITE_PROBE, []))

@@ -227,7 +227,7 @@ impl WriteBackTask {
         }
         // While Redis is out of memory (`is_draining`), write without the lease, because a full
         // Redis that also serves the locks cannot grant it.
-        let should_write = state.election.should_write().await || state.is_draining;
+        let should_write = state.election.try_become_writer().await || state.is_draining;
         let orders = if should_write || self.has_waiters() {
             self.read_and_publish_oldest_orders(at).await?
         } else {
@@ -237,7 +237,9 @@ impl WriteBackTask {
             return Ok(false);
         };
         if !should_write {
-            if state.election.is_overdue(oldest.stream_id, Instant::now())
+            if state
+                .election
+                .restart_timer_if_overdue(oldest.stream_id, Instant::now())
                 && self.belongs_to_database(oldest).await?
             {
                 state.election.stand_in();

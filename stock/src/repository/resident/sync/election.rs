@@ -49,7 +49,7 @@ impl SyncElection {
 
     /// Returns whether this instance should write the orders. Tries to acquire the lease if
     /// necessary.
-    pub(super) async fn should_write(&mut self) -> bool {
+    pub(super) async fn try_become_writer(&mut self) -> bool {
         if self.is_standing_in || self.holds_lease() {
             return true;
         }
@@ -70,7 +70,7 @@ impl SyncElection {
 
     /// Notes the oldest order while this instance is not writing, and returns whether that order
     /// has waited too long. If so, its wait starts over.
-    pub(super) fn is_overdue(&mut self, oldest: StreamId, now: Instant) -> bool {
+    pub(super) fn restart_timer_if_overdue(&mut self, oldest: StreamId, now: Instant) -> bool {
         self.oldest.take_if(|(seen, _)| *seen != oldest);
         self.oldest.get_or_insert((oldest, now));
         let overdue = self
@@ -113,8 +113,8 @@ mod tests {
         let [first, second] = ["1-0", "1-1"].map(|id| StreamId::parse(id).unwrap());
         let start = Instant::now();
         for (order, delays) in [(first, 0), (second, 1), (second, 1)] {
-            assert!(!election.is_overdue(order, start + delays * STAND_IN_DELAY));
+            assert!(!election.restart_timer_if_overdue(order, start + delays * STAND_IN_DELAY));
         }
-        assert!(election.is_overdue(second, start + 2 * STAND_IN_DELAY));
+        assert!(election.restart_timer_if_overdue(second, start + 2 * STAND_IN_DELAY));
     }
 }

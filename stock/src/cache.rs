@@ -46,22 +46,22 @@ use crate::redis_address::RedisAddress;
 /// How a cache behaves.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// The Redis that all instances share; none unless set.
+    /// The Redis that all instances share. By default there is none.
     pub redis: Option<RedisAddress>,
     /// The name of the database. If it is set, the cache warns when this Redis holds the records
     /// of another database.
     pub database: Option<String>,
-    /// How many records are kept in this process; 100,000 unless set.
+    /// How many records are kept in this process. The default is 100,000.
     pub capacity: u64,
-    /// How long a record is kept; 300 seconds unless set.
+    /// How long a record is kept. The default is 300 seconds.
     pub ttl: Duration,
-    /// How long a record is kept in this process while Redis does not respond; half a second
-    /// unless set.
+    /// How long a record is kept in this process while Redis does not respond. The default is half
+    /// a second.
     pub blind: Duration,
-    /// How long a read waits for Redis; 50 milliseconds unless set.
+    /// How long a read waits for Redis. The default is 50 milliseconds.
     pub patience: Duration,
-    /// The pause between two health checks of Redis; 500 milliseconds unless set. A check times
-    /// out after a second.
+    /// The pause between two health checks of Redis. The default is 500 milliseconds. A check
+    /// times out after a second.
     pub heartbeat: Duration,
 }
 

@@ -65,7 +65,7 @@ impl UnitOfWork {
     ///
     /// # Errors
     ///
-    /// [`Rejection`]. Then nothing has changed.
+    /// Returns a [`Rejection`] if the request cannot be applied. Nothing has changed in that case.
     pub fn apply(&mut self, request: &Request) -> Result<Answer, Rejection> {
         let decided = self.apply_or_replay(request);
         Ok(decided.map_err(|rejected| rejected.rejection)?.answer)
@@ -101,8 +101,8 @@ impl Transaction {
         self.lock_rows_with_wait(keys, RowLockWait::None).await
     }
 
-    /// Adds entries to the log. [`StoreError::DuplicateRequest`] if another transaction has applied
-    /// one of the requests.
+    /// Adds entries to the log. Fails with [`StoreError::DuplicateRequest`] if another transaction
+    /// has applied one of the requests.
     pub async fn append(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
         let changeset = Changeset {
             entries: entries.iter().cloned().map(FullEntry::from).collect(),
@@ -121,8 +121,8 @@ impl Transaction {
         self.save(&changeset).await
     }
 
-    /// [`write`](Self::write), [`append`](Self::append) and [`write_holds`](Self::write_holds), if
-    /// possible in fewer round trips.
+    /// Does the work of [`write`](Self::write), [`append`](Self::append) and
+    /// [`write_holds`](Self::write_holds), if possible in fewer round trips.
     pub async fn put(&mut self, writes: &Writes) -> Result<(), StoreError> {
         let changeset = Changeset {
             rows: writes.rows.clone(),

@@ -94,16 +94,17 @@ impl HoldExpiry {
         }
     }
 
-    /// Makes one pass over all expired holds. `None` if another instance has the lock for that.
+    /// Makes one pass over all expired holds. Returns `None` if another instance has the lock for
+    /// that.
     ///
     /// # Errors
     ///
-    /// [`StoreError`] if the database cannot list the expired holds, or does not respond to the
-    /// request for the lock.
+    /// Returns a [`StoreError`] if the database cannot list the expired holds, or does not respond
+    /// to the request for the lock.
     ///
     /// # Cancel safety
     ///
-    /// As [`run`](Self::run).
+    /// This method is cancel-safe, like [`run`](Self::run).
     pub async fn pass(&self) -> Result<Option<ExpiryReport>, StoreError> {
         Ok(self
             .run_pass_if_lock_is_free()

@@ -45,7 +45,7 @@ pub fn install() {
     });
 }
 
-/// All metrics in Prometheus' text format. Empty without a recorder.
+/// Returns all metrics in Prometheus' text format. The text is empty if no recorder is installed.
 #[must_use]
 pub fn rendered() -> String {
     RECORDER

@@ -10,9 +10,9 @@ use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo, RedisConnectionI
 pub struct RedisAddress {
     /// A host name or an IP address.
     pub host: String,
-    /// Usually 6379.
+    /// The port, usually 6379.
     pub port: u16,
-    /// `None` if the server needs no password.
+    /// The password, or `None` if the server needs none.
     pub password: Option<String>,
     /// The database number, usually 0.
     pub db: u16,

@@ -58,7 +58,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     ///
     /// # Cancel safety
     ///
-    /// As [`apply`](Self::apply).
+    /// As with [`apply`](Self::apply), the request may still be applied.
     fn apply_order(&self, order: OrderRequest) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
         Box::pin(into_public_result(run_order(self, order)))
     }

@@ -224,7 +224,7 @@ impl Service {
             .await;
     }
 
-    /// Name and state of each lock node, as the control room shows them.
+    /// Returns the name and state of each lock node, as the control room shows them.
     pub fn nodes(&self) -> Vec<(String, &'static str)> {
         self.app
             .room

@@ -125,10 +125,10 @@ pub struct Access {
 /// How writers are ordered. This decides how long they wait for a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Writers {
-    /// Row locks only. Many writers may queue for a row.
+    /// Writers use only row locks, so many of them may queue for a row.
     Queue,
-    /// Leases. If a row is locked anyway, its writer either has no lease or has lost it. Other
-    /// writers wait only briefly for that row, because they have other rows to write.
+    /// Writers hold leases. If a row is locked anyway, its writer either has no lease or has lost
+    /// it. Other writers wait only briefly for that row, because they have other rows to write.
     HoldLeases,
 }
 
@@ -317,8 +317,8 @@ impl Store {
     }
 
     /// Tries to take the lock that lets only one instance on this database unlock expired holds.
-    /// Returns `None` while another instance holds it. Always granted for SQLite, where all
-    /// instances are on one machine.
+    /// Returns `None` while another instance holds it. The lock is always granted for SQLite, where
+    /// all instances are on one machine.
     pub async fn expiry_lock(&self) -> Result<Option<DatabaseLock>, StoreError> {
         match &self.transactions {
             Pool::MySql(server) => mysql::try_hold_expiry_lock(&server.current_host_pool()?).await,

@@ -61,7 +61,8 @@ impl Cached {
     ///
     /// # Errors
     ///
-    /// [`RepositoryError::Store`]. If Redis does not respond, all records come from the database.
+    /// Returns [`RepositoryError::Store`] if the database fails. If Redis does not respond, all
+    /// records come from the database.
     pub async fn warm(&self, keys: &[StockKey]) -> Result<Warmed, RepositoryError> {
         let mut warmed = Warmed::default();
         for keys in keys.chunks(MAX_PAGE as usize) {

@@ -33,7 +33,7 @@ const SECOND_INVALIDATION_DELAY: Duration = Duration::from_secs(30);
 /// A repository with a cache: a read of one record tries this process, then Redis, then the
 /// database.
 ///
-/// Not for the resident repository, whose records are in Redis anyway.
+/// Do not use it with the resident repository, whose records are in Redis anyway.
 #[derive(Debug, Clone)]
 pub struct Cached {
     inner: Arc<dyn StockRepository>,
@@ -47,7 +47,7 @@ impl Cached {
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// Panics if it is called outside a Tokio runtime.
     #[must_use]
     pub fn new(inner: Arc<dyn StockRepository>, settings: &Settings) -> Self {
         let shared = Arc::new(Shared::new(settings));
@@ -71,8 +71,8 @@ impl Cached {
         }
     }
 
-    /// Waits until Redis has everything that was committed so far. False if that takes longer than
-    /// `within`.
+    /// Waits until Redis has everything that was committed so far. Returns false if that takes
+    /// longer than `within`.
     ///
     /// # Cancel safety
     ///
@@ -83,8 +83,8 @@ impl Cached {
             .is_ok()
     }
 
-    /// Waits until Redis responds and messages from other instances arrive. False if that takes
-    /// longer than `within`.
+    /// Waits until Redis responds and messages from other instances arrive. Returns false if that
+    /// takes longer than `within`.
     ///
     /// # Cancel safety
     ///

@@ -180,8 +180,8 @@ impl RedisLevel {
 ///
 /// # Errors
 ///
-/// If the server does not respond or returns an error. Once the generation has risen, old records
-/// are not used any more, even if some are left.
+/// Fails if the server does not respond or returns an error. Once the generation has risen, old
+/// records are not used any more, even if some are left.
 pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
     let mut connection = Connection::open(
         &address.clone().into_connection_info()?,

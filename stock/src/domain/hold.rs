@@ -1,5 +1,5 @@
-//! The units that orders hold, and the effect of a change on levels and holds. Arithmetic without
-//! I/O, for all repositories.
+//! The units that orders hold, and the effect of a change on levels and holds. All repositories
+//! share this arithmetic, which does no I/O.
 //!
 //! A lock with an order id opens a hold, or adds to one. From then on, operations with this order
 //! id move only units of its hold: unlock and reserve take its locked units, release and deduct its
@@ -69,7 +69,7 @@ pub struct Hold {
     pub stock_id: u64,
     /// The key of the record.
     pub key: StockKey,
-    /// How many units.
+    /// The units that the order holds.
     pub held: Held,
     /// Whether the order still holds units, and if not, why.
     pub state: HoldState,
@@ -92,7 +92,7 @@ impl Hold {
 
     /// Returns the request that unlocks the expired units. It is applied only once, even if several
     /// instances send it. If the hold has changed meanwhile, it is rejected with
-    /// [`Refusal::HoldChanged`]. `None` for a hold that does not expire.
+    /// [`Refusal::HoldChanged`]. Returns `None` for a hold that does not expire.
     #[must_use]
     pub fn expire(&self) -> Option<Request> {
         Self::request_to_expire_all(std::slice::from_ref(self))

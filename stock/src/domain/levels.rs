@@ -20,11 +20,11 @@ pub struct StockLevels {
 }
 
 impl StockLevels {
-    /// Levels made of their three parts.
+    /// Creates levels from the available, locked and reserved units.
     ///
     /// # Errors
     ///
-    /// [`LevelsError::Overflow`] if they add up to more than 2^53 − 1.
+    /// Returns [`LevelsError::Overflow`] if they add up to more than 2^53 − 1.
     pub fn new(available: u64, locked: u64, reserved: u64) -> Result<Self, LevelsError> {
         let stock = available.saturating_add(locked).saturating_add(reserved);
         if stock > MAX_INTEGER {
@@ -40,8 +40,8 @@ impl StockLevels {
         })
     }
 
-    /// Levels from stored figures, including the stock. `None` if they do not add up or are too
-    /// large.
+    /// Creates levels from stored figures, including the stock. Returns `None` if they do not add
+    /// up or are too large.
     #[must_use]
     pub fn from_figures(stock: u64, available: u64, locked: u64, reserved: u64) -> Option<Self> {
         Self::new(available, locked, reserved)
@@ -85,11 +85,11 @@ impl StockLevels {
         Ok(Quantity::new(self.stock() - quantity)?)
     }
 
-    /// The levels after `operation` with `quantity` units.
+    /// Returns the levels after `operation` with `quantity` units.
     ///
     /// # Errors
     ///
-    /// [`LevelsError`], with the figures.
+    /// Returns a [`LevelsError`] with the figures if the levels do not allow the operation.
     pub fn apply(self, operation: Operation, quantity: Quantity) -> Result<Self, LevelsError> {
         let (quantity, stock) = (quantity.for_operation(operation)?, self.stock());
         let Self {

@@ -10,7 +10,8 @@ use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Change, ExpiresIn, Intent, OrderId, RequestId};
 
-/// One change of one record. Written in the transaction that makes the change, never altered.
+/// One change of one record. The entry is written in the transaction that makes the change, and is
+/// never altered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEntry {
     /// The number of the record that changed.
@@ -187,7 +188,7 @@ impl Audit {
     ///
     /// # Errors
     ///
-    /// [`Discrepancy`], with the figures of both sides.
+    /// Returns a [`Discrepancy`] with the figures of both sides if they disagree.
     pub fn reconcile(&self) -> Result<(), Discrepancy> {
         let agrees = self.log.breaks == 0
             && self
@@ -216,7 +217,7 @@ impl Audit {
     audit.log.levels, audit.held, audit.holds
 )]
 pub struct Discrepancy {
-    /// Both sides.
+    /// The record, and the sums of its log and its holds.
     pub audit: Box<Audit>,
 }
 

@@ -18,7 +18,7 @@ impl Reason {
     ///
     /// # Errors
     ///
-    /// [`InvalidText`].
+    /// Returns [`InvalidText`] if the text is empty, is too long or has a control character.
     pub fn new(text: &str) -> Result<Self, InvalidText> {
         validate_text("reason", text, MAX_REASON).map(Self)
     }
@@ -61,7 +61,7 @@ impl Reference {
     ///
     /// # Errors
     ///
-    /// [`InvalidText`].
+    /// Returns [`InvalidText`] if the text is empty, is too long or has a control character.
     pub fn new(text: &str) -> Result<Self, InvalidText> {
         validate_text("reference", text, MAX_REFERENCE).map(Self)
     }

@@ -90,11 +90,11 @@ pub struct InvalidOperation(String);
 pub struct Quantity(u64);
 
 impl Quantity {
-    /// A quantity of `units`.
+    /// Creates a quantity of `units`.
     ///
     /// # Errors
     ///
-    /// [`InvalidQuantity`] above 2^53 − 1.
+    /// Returns [`InvalidQuantity`] if the number is above 2^53 − 1.
     pub fn new(units: u64) -> Result<Self, InvalidQuantity> {
         if units > MAX_INTEGER {
             return Err(InvalidQuantity {
@@ -115,7 +115,7 @@ impl Quantity {
     ///
     /// # Errors
     ///
-    /// [`InvalidQuantity`] for zero units, except with a reset.
+    /// Returns [`InvalidQuantity`] for zero units, except with a reset.
     pub fn for_operation(self, operation: Operation) -> Result<u64, InvalidQuantity> {
         // Allow zero units only for a reset, which sets the stock to a counted number, and a shelf
         // can be empty. All other operations move at least one unit.
@@ -148,11 +148,11 @@ impl Id {
     /// The largest id: 2^63 − 1, the last integer that the databases store.
     pub const MAX: Self = Self(i64::MAX.cast_unsigned());
 
-    /// The id `number`.
+    /// Creates an id from `number`.
     ///
     /// # Errors
     ///
-    /// [`InvalidId`] above 2^63 − 1.
+    /// Returns [`InvalidId`] if the number is above 2^63 − 1.
     pub fn new(number: u64) -> Result<Self, InvalidId> {
         if number > Self::MAX.0 {
             return Err(InvalidId { number });
@@ -191,11 +191,11 @@ pub struct StockKey {
 }
 
 impl StockKey {
-    /// The key of a variant in a warehouse.
+    /// Creates the key of a variant in a warehouse.
     ///
     /// # Errors
     ///
-    /// [`InvalidId`] if either number is above 2^63 − 1.
+    /// Returns [`InvalidId`] if either number is above 2^63 − 1.
     pub fn new(variant_id: u64, warehouse_id: u64) -> Result<Self, InvalidId> {
         Ok(Self {
             variant_id: Id::new(variant_id)?,

@@ -26,14 +26,15 @@ pub struct OrderRequest {
     pub reason: Option<Reason>,
     /// The reference of each change.
     pub reference: Option<Reference>,
-    /// The units that a verb moves, if not all: 1 to [`MAX_ORDER_RECORDS`] lines. Not for a lock,
-    /// an extension or a cancellation.
+    /// The units that a verb moves, if not all: 1 to [`MAX_ORDER_RECORDS`] lines. A lock, an
+    /// extension or a cancellation must not set this field.
     pub lines: Option<Vec<OrderLine>>,
-    /// Only for a lock: 1 to 64 visible ASCII characters. The first lock of an order fixes its
-    /// customer, or none.
+    /// The customer's id, in 1 to 64 visible ASCII characters. Only a lock may set it. The first
+    /// lock of an order fixes its customer, or none.
     pub customer: Option<String>,
-    /// Only for a lock: its lines become all that the order has locked, and its expired units are
-    /// given up. While nothing is paid, such a lock may also give the order a customer.
+    /// Whether the lines replace all that the order has locked, which also gives up its expired
+    /// units. Only a lock may set it. While nothing is paid, such a lock may also give the order a
+    /// customer.
     pub replace: bool,
 }
 
@@ -49,9 +50,9 @@ pub enum Verb {
         /// When the holds of these lines expire, if they are not paid by then.
         expires_in: Option<ExpiresIn>,
     },
-    /// The order was paid: reserves all its locked units. Rejected if a hold has expired since the
-    /// latest [`Lock`](Self::Lock). With [`lines`](OrderRequest::lines), it locks expired units
-    /// again and pays them.
+    /// The order was paid: reserves all its locked units. The request is rejected if a hold has
+    /// expired since the latest [`Lock`](Self::Lock). With [`lines`](OrderRequest::lines), it locks
+    /// expired units again and pays them.
     Reserve,
     /// The order was cancelled before it was paid: unlocks all its locked units.
     Unlock,
@@ -59,8 +60,8 @@ pub enum Verb {
     Release,
     /// The order was shipped: deducts all its reserved units.
     Deduct,
-    /// Sets when all its locked units expire, counted from now. Rejected like
-    /// [`Reserve`](Self::Reserve).
+    /// Sets when all its locked units expire, counted from now. The request is rejected in the same
+    /// cases as [`Reserve`](Self::Reserve).
     Extend(ExpiresIn),
     /// Shipped units came back, and are available again. Needs [`lines`](OrderRequest::lines).
     Return,

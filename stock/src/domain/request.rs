@@ -16,7 +16,7 @@ pub use self::invalid::{
 };
 pub(crate) use self::whole_order::{Movement, OrderKind, Portion, WholeOrder};
 
-/// One change or several, all or nothing.
+/// One or more changes that are applied together, or not at all.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
     /// The request is applied only once under this id. A retry gets the first response again.
@@ -85,7 +85,7 @@ impl Request {
     ///
     /// # Errors
     ///
-    /// [`InvalidRequest`].
+    /// Returns an [`InvalidRequest`] that says what is wrong.
     pub fn check(&self) -> Result<(), InvalidRequest> {
         if !self.derives_changes_from_holds() && !(1..=MAX_CHANGES).contains(&self.changes.len()) {
             return Err(InvalidRequest::Changes {

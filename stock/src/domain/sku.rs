@@ -24,7 +24,7 @@ impl Sku {
     ///
     /// # Errors
     ///
-    /// [`InvalidSku`].
+    /// Returns [`InvalidSku`] if the text is not a valid SKU.
     pub fn new(text: &str) -> Result<Self, InvalidSku> {
         let reason = if text.is_empty() {
             "is empty"
@@ -99,7 +99,7 @@ impl InvalidSku {
 pub struct WithSku<T> {
     /// The record, the hold or the log entry.
     pub item: T,
-    /// `None` if the variant has no SKU.
+    /// The variant's SKU, or `None` if it has none.
     pub sku: Option<Sku>,
 }
 

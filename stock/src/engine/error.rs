@@ -32,7 +32,8 @@ pub enum RepositoryError {
         request_id: RequestId,
         source: RedisError,
     },
-    /// `retry_after` is the longest remaining time of the present lease.
+    /// Another program holds the record's lock. `retry_after` is the longest remaining time of the
+    /// present lease.
     #[error("another program holds the lock on {key}")]
     LockContended {
         key: StockKey,

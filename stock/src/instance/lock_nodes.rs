@@ -200,8 +200,8 @@ fn scheme_ends_with(url: &str, suffix: &str) -> bool {
     scheme.to_ascii_lowercase().ends_with(suffix)
 }
 
-/// The lock nodes with these URLs, as instances compare them. Passwords are removed, because they
-/// may differ. The compared value includes a lease time. It is always [`LEASE`], so
+/// Returns the value by which instances compare their lists of lock nodes. Passwords are removed,
+/// because they may differ. The compared value includes a lease time. It is always [`LEASE`], so
 /// that instances with different values of `STOCK_LOCK_TTL` still match.
 pub fn lock_nodes(urls: &[String]) -> LockNodes {
     if urls.is_empty() {

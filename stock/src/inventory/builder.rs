@@ -85,8 +85,8 @@ impl InventoryBuilder {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`] for settings that cannot be used. [`ErrorKind::Open`] names the
-    /// server that failed.
+    /// Returns [`ErrorKind::Invalid`] for settings that cannot be used. [`ErrorKind::Open`] names
+    /// the server that failed.
     pub async fn open(self) -> Result<Inventory, Error> {
         let config = self.into_config().map_err(Error::invalid)?;
         let instance = Instance::open_with_config(&config).await;

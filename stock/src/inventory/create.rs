@@ -45,7 +45,7 @@ pub struct Created {
 }
 
 impl Inventory {
-    /// Creates a record with `stock` available units. Can be retried: see
+    /// Creates a record with `stock` available units. You can safely retry the call, as with
     /// [`create_all`](Self::create_all).
     ///
     /// # Examples

@@ -60,8 +60,8 @@ pub enum ErrorKind {
         record.key, record.product_id, count_of(record.levels.stock(), "unit")
     )]
     AlreadyExists { record: StockRecord },
-    /// The [limit](super::Line::limit) of a customer. Its code is `insufficient_stock`, and
-    /// `limit_exceeded` over HTTP.
+    /// The customer would exceed a [limit](super::Line::limit). The code is `insufficient_stock`,
+    /// and `limit_exceeded` over HTTP.
     #[error(
         "the customer would have {} of product {product_id}, and the limit is {limit}",
         count_of(*units, "unit")
@@ -73,7 +73,7 @@ pub enum ErrorKind {
         limit: u64,
         units: u64,
     },
-    /// Only from [`open`](super::InventoryBuilder::open).
+    /// A server could not be used. Only [`open`](super::InventoryBuilder::open) returns this error.
     #[error(transparent)]
     Open(Arc<dyn std::error::Error + Send + Sync>),
 }
@@ -148,8 +148,8 @@ impl Error {
     }
 
     /// What happened to the order's units, if a request to move them was rejected. This lets a
-    /// program tell a duplicate payment from a payment for a cancelled order. `None` for an order
-    /// with more than 500 records.
+    /// program tell a duplicate payment from a payment for a cancelled order. Returns `None` for an
+    /// order with more than 500 records.
     #[must_use]
     pub fn order(&self) -> Option<OrderTotals> {
         self.order.as_deref().copied()

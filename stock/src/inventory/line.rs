@@ -29,7 +29,7 @@ pub struct Line {
 }
 
 impl Line {
-    /// This many units of a record.
+    /// Creates a line for this many units of a record.
     pub fn new(name: impl Into<RecordName>, quantity: u64) -> Self {
         Self {
             name: name.into(),

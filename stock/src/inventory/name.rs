@@ -48,7 +48,7 @@ pub(super) enum VariantName {
 }
 
 impl RecordName {
-    /// The variant with this SKU.
+    /// Names a record by its variant's SKU.
     pub fn sku(sku: impl Into<String>) -> Self {
         Self {
             variant: VariantName::Sku(sku.into()),
@@ -57,7 +57,7 @@ impl RecordName {
         }
     }
 
-    /// The variant with this id.
+    /// Names a record by its variant's id.
     pub fn variant(variant_id: u64) -> Self {
         Self {
             variant: VariantName::Id(variant_id),

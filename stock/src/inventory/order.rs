@@ -75,7 +75,8 @@ pub struct MoveOrder {
 }
 
 impl Inventory {
-    /// The order with this id: 1 to 64 visible ASCII characters. Its first lock creates it.
+    /// Returns the order with this id, which must have 1 to 64 visible ASCII characters. Its first
+    /// lock creates it.
     pub fn order(&self, id: impl Into<String>) -> Order<'_> {
         Order {
             inventory: self,
@@ -88,7 +89,7 @@ impl Inventory {
     ///
     /// # Cancel safety
     ///
-    /// As [`apply`](Self::apply).
+    /// As with [`apply`](Self::apply), the request may still be applied.
     pub async fn apply_order(&self, request: OrderRequest) -> Result<Answer, Error> {
         Ok(self.apply_order_with_lost_lines(request).await?.answer)
     }
@@ -308,15 +309,16 @@ impl<'a> Order<'a> {
 }
 
 impl Call<'_, LockOrder> {
-    /// Sets when the units are available again if the order is not paid, rounded up to seconds. At
-    /// most ten years. By default they stay locked.
+    /// Sets when the units are available again if the order is not paid, rounded up to seconds. The
+    /// limit is ten years. By default they stay locked.
     pub fn expires_in(mut self, expires_in: Duration) -> Self {
         self.action.expires_in = Some(expires_in);
         self
     }
 
-    /// Names the customer, whom a [limit](Line::limit) needs: 1 to 64 visible ASCII characters. The
-    /// first lock of an order fixes its customer, or none. Later locks may leave it out.
+    /// Sets the customer's id, which a [limit](Line::limit) needs. It must have 1 to 64 visible
+    /// ASCII characters. The first lock of an order fixes its customer, or none. Later locks
+    /// may leave it out.
     pub fn customer(mut self, customer: impl Into<String>) -> Self {
         self.action.customer = Some(customer.into());
         self
@@ -339,7 +341,7 @@ impl Call<'_, LockOrder> {
     ///
     /// # Cancel safety
     ///
-    /// As [`Call`].
+    /// As with any [`Call`], the request may still be applied.
     pub async fn with_expired(self) -> Result<(Answer, Vec<ExpiredLine>), Error> {
         let full = self
             .inventory
@@ -382,7 +384,7 @@ impl<'a> IntoFuture for Call<'a, LockOrder> {
 
 impl Call<'_, MoveOrder> {
     /// Moves just these units, all or nothing. By default the call moves all that the order holds.
-    /// Not for an extension or a cancellation.
+    /// An extension or a cancellation cannot have lines.
     pub fn lines(mut self, lines: impl IntoIterator<Item = impl Into<Line>>) -> Self {
         self.action.lines = Some(lines.into_iter().map(Into::into).collect());
         self

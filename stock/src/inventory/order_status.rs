@@ -31,7 +31,7 @@ pub struct OrderStatus {
 pub struct LineStatus {
     /// The record.
     pub key: StockKey,
-    /// `None` if the variant has no SKU.
+    /// The variant's SKU, or `None` if it has none.
     pub sku: Option<Sku>,
     /// The units that are locked and reserved now.
     pub held: Held,
@@ -50,7 +50,8 @@ pub struct LineStatus {
 }
 
 impl Order<'_> {
-    /// Returns the order with its first 1,000 lines. `None` if it was never locked, or was pruned.
+    /// Returns the order with its first 1,000 lines, or `None` if it was never locked, or was
+    /// pruned.
     pub async fn status(&self) -> Result<Option<OrderStatus>, Error> {
         self.status_page(None, PageSize::clamped(MAX_PAGE)).await
     }

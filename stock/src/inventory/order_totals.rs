@@ -55,6 +55,6 @@ impl OrderTotals {
 pub struct ExpiredLine {
     /// The record.
     pub key: StockKey,
-    /// `None` if an older version has changed the hold.
+    /// The number of units, or `None` if an older version has changed the hold.
     pub quantity: Option<u64>,
 }

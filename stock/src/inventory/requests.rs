@@ -118,8 +118,8 @@ impl Inventory {
         )))
     }
 
-    /// Returns the response to the request with this id. `None` if it was not applied yet: it may
-    /// still be in flight.
+    /// Returns the response to the request with this id, or `None` if it has not been applied yet.
+    /// In that case it may still be in flight.
     pub async fn earlier_answer(&self, id: &RequestId) -> Result<Option<EarlierAnswer>, Error> {
         let entries = self.log_entries_of_request(id).await?;
         if entries.is_empty() {

@@ -26,7 +26,8 @@ impl Figures {
         )
     }
 
-    /// A metric, with its labels as Prometheus writes them. Zero if it was never reported.
+    /// Returns a metric's value, or zero if it was never reported. Write its name and labels as
+    /// Prometheus does.
     #[must_use]
     pub fn get(&self, name: &str) -> f64 {
         self.0.get(name).copied().unwrap_or_default()
@@ -66,7 +67,8 @@ impl Figures {
         buckets
     }
 
-    /// A quantile of the values since `then`, interpolated between the bounds. Zero without values.
+    /// Returns a quantile of the values since `then`, interpolated between the bounds, or zero if
+    /// there are no values.
     #[must_use]
     pub fn quantile(&self, then: &Self, name: &str, part: f64) -> f64 {
         let buckets = self.buckets_since(then, name);

@@ -17,7 +17,7 @@ use crate::domain::unit_of_work::Answer;
 use crate::engine::{Engine, Job, JobResult, LeaseQueuing, TransactionMode};
 use crate::store::Store;
 
-/// Group commit under leases.
+/// A repository that commits many requests together, and makes single changes under leases.
 ///
 /// Clones share everything. A request that has begun continues if its caller is cancelled.
 #[derive(Debug, Clone)]
@@ -26,11 +26,12 @@ pub struct Redlocked {
 }
 
 impl Redlocked {
-    /// A repository on this store, with leases of this lock manager.
+    /// Creates a repository that keeps its records in this store, and takes leases from this lock
+    /// manager.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// Panics if it is called outside a Tokio runtime.
     #[must_use]
     pub fn new(store: Arc<Store>, redlock: Redlock) -> Self {
         Self::with_locks(store, Some((redlock, LeaseQueuing::BehindAll)))

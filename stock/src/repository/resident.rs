@@ -77,9 +77,10 @@ pub struct ResidentConfig {
     /// one. By default there is no such check.
     pub database: Option<String>,
     /// How many orders may wait to be written, of all instances together. More are rejected as
-    /// [`RepositoryError::Overloaded`]. One million unless set, which takes some 300 MB of Redis.
+    /// [`RepositoryError::Overloaded`]. The default is one million, which takes some 300 MB of
+    /// Redis.
     pub backlog: u64,
-    /// How long orders may wait before they are written. Zero unless set.
+    /// How long orders may wait before they are written. The default is zero.
     ///
     /// With a lag, a burst of orders does not compete with database writes for the machine,
     /// because the orders are written afterwards. They are written sooner if another
@@ -88,13 +89,13 @@ pub struct ResidentConfig {
     /// written.
     pub lag: Duration,
     /// How long a request is tried again while Redis does not respond or a record is being loaded.
-    /// Ten seconds unless set.
+    /// The default is ten seconds.
     pub patience: Duration,
 }
 
 impl ResidentConfig {
-    /// Orders are taken in this Redis: a [`RedisAddress`](crate::redis_address::RedisAddress) or a
-    /// URL.
+    /// Creates the default settings for this Redis, which you can give as a
+    /// [`RedisAddress`](crate::redis_address::RedisAddress) or a URL.
     #[must_use]
     pub fn new(redis: impl IntoConnectionInfo) -> Self {
         let (lag, patience) = (Duration::ZERO, Duration::from_secs(10));
@@ -130,14 +131,14 @@ impl Drop for Resident {
 }
 
 impl Resident {
-    /// A repository on this store, which writes under leases of these locks. First writes the
-    /// requests that the first release has left in its journal.
+    /// Opens a repository that writes to this store, and takes leases from this lock manager. It
+    /// begins by writing the requests that the first release has left in its journal.
     ///
     /// # Errors
     ///
-    /// [`RepositoryError::ResidentUnavailable`] if Redis does not respond or cannot keep records:
-    /// it evicts, or it is a replica or a cluster. [`RepositoryError::Store`] if the journal cannot
-    /// be written; it is kept then.
+    /// Returns [`RepositoryError::ResidentUnavailable`] if Redis does not respond or cannot keep
+    /// records: it evicts, or it is a replica or a cluster. Returns [`RepositoryError::Store`], and
+    /// keeps the journal, if its requests cannot be written.
     pub async fn open(
         store: Arc<Store>,
         redlock: Redlock,
@@ -170,7 +171,7 @@ impl Resident {
     ///
     /// # Errors
     ///
-    /// [`RepositoryError::Overloaded`] if that takes longer than `within`.
+    /// Returns [`RepositoryError::Overloaded`] if that takes longer than `within`.
     ///
     /// # Cancel safety
     ///
@@ -184,8 +185,8 @@ impl Resident {
     ///
     /// # Errors
     ///
-    /// As [`settle`](Self::settle). Another instance writes what is left, or this one when it
-    /// starts again.
+    /// Fails like [`settle`](Self::settle). Another instance writes what is left, or this one when
+    /// it starts again.
     ///
     /// # Cancel safety
     ///
@@ -203,7 +204,7 @@ impl Resident {
     ///
     /// # Errors
     ///
-    /// [`RepositoryError::ResidentUnavailable`] if it does not.
+    /// Returns [`RepositoryError::ResidentUnavailable`] if it does not.
     ///
     /// # Cancel safety
     ///

@@ -20,7 +20,7 @@ pub struct RowLock {
 }
 
 impl RowLock {
-    /// A repository on this store.
+    /// Creates a repository that keeps its records in this store.
     #[must_use]
     pub fn new(store: Arc<Store>) -> Self {
         let engine = Engine::new(store, TransactionMode::OnePerJob);

@@ -74,7 +74,7 @@ pub struct Shown {
     pub source: &'static str,
 }
 
-/// Every setting in these matches.
+/// Returns every setting of a parsed command line, ready for display.
 pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
     let command = with_env_vars_as_value_names(ServiceSettings::augment_args(Command::new("")));
     let settings = command
@@ -132,7 +132,7 @@ pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
 }
 
 impl Settings {
-    /// The settings from the environment.
+    /// Reads the settings from the environment.
     pub fn from_env() -> Result<Self, clap::Error> {
         Self::from_command(
             without_unusable_variables(Self::augment_args(Command::new("stock"))),
@@ -140,7 +140,7 @@ impl Settings {
         )
     }
 
-    /// The settings from these variables. The environment is ignored.
+    /// Reads the settings from these variables. The environment is ignored.
     pub fn from_variables(variables: &[(&str, &str)]) -> Result<Self, clap::Error> {
         let command = with_env_vars_as_value_names(Self::augment_args(Command::new("stock")))
             .mut_args(|arg| arg.env(None::<&'static str>));

@@ -58,7 +58,7 @@ impl Tokens {
         }
     }
 
-    /// The list from the environment.
+    /// Reads the list from the environment.
     pub fn from_env() -> Self {
         let list = std::env::var_os(TOKENS_VARIABLE).unwrap_or_default();
         Self::new(list.to_string_lossy())

@@ -68,7 +68,7 @@ impl fmt::Display for RepositoryKind {
 /// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub enum LogFormat {
-    /// For people.
+    /// Plain text for people to read.
     #[default]
     Text,
     /// One JSON object a line.

@@ -24,11 +24,12 @@ pub enum StoreError {
     /// The database accepts no writes: it is a replica, or a file without write permission.
     #[error("the database is read-only{}", file_access_advice(.0))]
     ReadOnly(#[source] Arc<Driver>),
-    /// A conflict with another transaction, or a statement took too long. Rolled back; try again.
-    /// The source says which conflict it was.
+    /// The transaction conflicted with another one, or a statement took too long. It was rolled
+    /// back, so you can try again. The source says which conflict it was.
     #[error("the transaction conflicted with another one")]
     Conflict(#[source] Option<Arc<Driver>>),
-    /// Another transaction has applied a request with this id. Rolled back; search the log.
+    /// Another transaction has applied a request with this id. This transaction was rolled back,
+    /// and the log has the other one's result.
     #[error("another transaction has already applied one of the requests")]
     DuplicateRequest(#[source] Arc<Driver>),
     /// The response to COMMIT was lost. The change may have been made. Retry the request: it is

@@ -34,7 +34,7 @@ pub struct LockNodes {
 }
 
 impl LockNodes {
-    /// The order of the nodes does not matter.
+    /// Summarises a list of nodes, whose order does not matter.
     #[must_use]
     pub fn new(nodes: impl IntoIterator<Item = impl Into<String>>, max_ttl: Duration) -> Self {
         let mut nodes: Vec<String> = nodes.into_iter().map(Into::into).collect();

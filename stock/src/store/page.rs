@@ -10,7 +10,7 @@ pub const MAX_PAGE: u32 = 1_000;
 pub struct PageSize(u32);
 
 impl PageSize {
-    /// This many items, or the nearest allowed number.
+    /// Returns a page size of this many items, or the nearest allowed size.
     #[must_use]
     pub fn clamped(items: u32) -> Self {
         Self(items.clamp(1, MAX_PAGE))

@@ -158,7 +158,7 @@ impl Store {
 
 impl Transaction {
     /// Locks the rows of those records that exist, until the transaction ends. Waits for other
-    /// writers; [`StoreError::Conflict`] if one of them takes too long.
+    /// writers, and fails with [`StoreError::Conflict`] if one of them takes too long.
     pub async fn lock_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
         self.lock_rows_with_wait(keys, RowLockWait::Long).await
     }

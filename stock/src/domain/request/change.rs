@@ -20,14 +20,14 @@ pub struct Change {
     /// The order. A lock for an order opens a hold, or adds to one. Other operations then move
     /// only units of this hold.
     pub order_id: Option<OrderId>,
-    /// When the hold expires, if it is not paid by then. Only with a lock for an order. Replaces
-    /// the earlier time of an open hold.
+    /// When the hold expires, if it is not paid by then. Only a lock for an order may set it. It
+    /// replaces the earlier time of an open hold.
     pub expires_in: Option<ExpiresIn>,
     /// The change is rejected if the record has another version.
     pub version: Option<u64>,
-    /// The change is rejected if the record has another stock. Only with a reset.
+    /// The change is rejected if the record has another stock. Only a reset may set it.
     pub expected_stock: Option<u64>,
-    /// The change is rejected if fewer units would stay available. Only with a lock.
+    /// The change is rejected if fewer units would stay available. Only a lock may set it.
     pub keep: Option<Quantity>,
     /// Why the change is made. The log keeps it.
     pub reason: Option<Reason>,

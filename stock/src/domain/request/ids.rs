@@ -22,7 +22,8 @@ impl RequestId {
     ///
     /// # Errors
     ///
-    /// [`InvalidRequest::Id`], also for ids that start with `expire:`.
+    /// Returns [`InvalidRequest::Id`] if the id is not 1 to 64 visible ASCII characters, or starts
+    /// with `expire:`.
     pub fn new(text: &str) -> Result<Self, InvalidRequest> {
         let id = validate_id("request id", text)?;
         if text.starts_with(EXPIRY_REQUEST_ID_PREFIX) {
@@ -88,7 +89,7 @@ impl OrderId {
     ///
     /// # Errors
     ///
-    /// [`InvalidRequest::Id`].
+    /// Returns [`InvalidRequest::Id`] unless the id has 1 to 64 visible ASCII characters.
     pub fn new(text: &str) -> Result<Self, InvalidRequest> {
         Ok(Self(validate_id("order id", text)?))
     }
@@ -158,11 +159,11 @@ fn validate_id(which: &'static str, text: &str) -> Result<Arc<str>, InvalidReque
 pub struct ExpiresIn(u64);
 
 impl ExpiresIn {
-    /// Counts from the moment of the change, by the database's clock.
+    /// Creates a period that starts at the moment of the change, by the database's clock.
     ///
     /// # Errors
     ///
-    /// [`InvalidRequest::ExpiresIn`] for zero, and above ten years.
+    /// Returns [`InvalidRequest::ExpiresIn`] if the period is zero, or longer than ten years.
     pub fn seconds(seconds: u64) -> Result<Self, InvalidRequest> {
         if (1..=MAX_EXPIRES_IN).contains(&seconds) {
             return Ok(Self(seconds));

@@ -14,7 +14,7 @@ impl StockRow {
     ///
     /// # Errors
     ///
-    /// [`Refusal`] if levels or holds do not allow it.
+    /// Returns a [`Refusal`] if the levels or the holds do not allow the change.
     pub fn change(
         &self,
         change: &Change,

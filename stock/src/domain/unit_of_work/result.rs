@@ -34,7 +34,7 @@ pub enum Rejection {
          new request"
     )]
     Conflict { request_id: RequestId },
-    /// `level` is `locked` or `reserved`.
+    /// The order has no units to move at this `level`, which is `locked` or `reserved`.
     #[error("order {order_id} has no {level} units")]
     NothingHeld {
         order_id: OrderId,
@@ -65,7 +65,7 @@ pub enum Rejection {
 }
 
 impl Rejection {
-    /// A rejection of a change of this record.
+    /// Creates the rejection for a change that this record does not allow.
     pub fn refused(key: StockKey, reason: impl Into<Refusal>) -> Self {
         Self::Refused {
             key,

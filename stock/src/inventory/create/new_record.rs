@@ -29,7 +29,7 @@ pub struct NewRecord {
 }
 
 impl NewRecord {
-    /// A record with `stock` available units.
+    /// Describes a new record with `stock` available units.
     pub fn new(name: impl Into<RecordName>, stock: u64) -> Self {
         let name = name.into();
         let (sku, variant_id) = match name.variant {

@@ -36,11 +36,11 @@ impl Reconciliation {
 }
 
 impl Resident {
-    /// Compares Redis and the database. `None` if the record is not resident.
+    /// Compares Redis and the database. Returns `None` if the record is not resident.
     ///
     /// # Errors
     ///
-    /// [`RepositoryError`] if one of them does not respond.
+    /// Returns a [`RepositoryError`] if one of them does not respond.
     pub async fn reconcile(
         &self,
         key: StockKey,
@@ -107,7 +107,7 @@ impl Resident {
     ///
     /// # Errors
     ///
-    /// [`RepositoryError::ResidentUnavailable`].
+    /// Returns [`RepositoryError::ResidentUnavailable`] if Redis does not respond.
     pub async fn refused(&self) -> Result<Vec<RefusedOrder>, RepositoryError> {
         self.redis.refused_orders().await
     }

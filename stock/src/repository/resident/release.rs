@@ -23,11 +23,11 @@ const RELEASE_MARK_RENEWAL_INTERVAL: Duration = Duration::from_millis(RELEASE_MA
 
 impl Resident {
     /// Ends a record's residence: its orders are written, and every repository may change it again.
-    /// False if it was not resident. The next lock here makes it resident again.
+    /// Returns false if it was not resident. The next lock here makes it resident again.
     ///
     /// # Errors
     ///
-    /// [`RepositoryError`]; the record stays resident then.
+    /// Returns a [`RepositoryError`] if the record cannot be released. It then stays resident.
     ///
     /// # Cancel safety
     ///
@@ -44,11 +44,12 @@ impl Resident {
     ///
     /// # Errors
     ///
-    /// As [`release`](Self::release), for the first record that fails.
+    /// Returns the error of [`release`](Self::release) for the first record that fails.
     ///
     /// # Cancel safety
     ///
-    /// As [`release`](Self::release).
+    /// As with [`release`](Self::release), a dropped future may leave a record closed for two
+    /// seconds.
     pub async fn release_all(&self) -> Result<u64, RepositoryError> {
         let (mut released, mut after) = (0, None);
         loop {

@@ -76,7 +76,7 @@ impl std::panic::UnwindSafe for MySqlUrl {}
 impl std::panic::RefUnwindSafe for MySqlUrl {}
 
 impl DatabaseUrl {
-    /// The same database with this password. SQLite files have none.
+    /// Returns the same URL with this password. SQLite files have none.
     #[must_use]
     pub fn password(self, password: &str) -> Self {
         match self {
@@ -122,12 +122,12 @@ impl fmt::Debug for MySqlUrl {
 pub struct SqliteUrl {
     /// Its path.
     pub path: PathBuf,
-    /// The maximum number of pages. `None` is limited only by the disk.
+    /// The maximum number of pages. With `None`, only the disk limits the file's size.
     pub max_pages: Option<u32>,
 }
 
 impl SqliteUrl {
-    /// The file at `path`.
+    /// Creates the URL of the file at `path`.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         Self {
             path: path.into(),
@@ -140,7 +140,7 @@ impl SqliteUrl {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{shown}` is not a valid database URL: {reason}; expected {ALLOWED}")]
 pub struct InvalidDatabaseUrl {
-    /// The URL, its password masked.
+    /// The URL, with its password masked.
     pub shown: String,
     /// What is wrong with it.
     pub reason: String,

@@ -73,7 +73,7 @@ pub enum ErrorKind {
         limit: u64,
         units: u64,
     },
-    /// A server could not be used. Only [`open`](super::InventoryBuilder::open) returns this error.
+    /// The inventory could not be [opened](super::InventoryBuilder::open).
     #[error(transparent)]
     Open(Arc<dyn std::error::Error + Send + Sync>),
 }

@@ -63,7 +63,7 @@ async fn a_deployment_that_loses_its_id_during_a_sale_elects_a_writer_again() {
     let loss = "DELETE FROM stock_instances; DELETE FROM stock_facts WHERE name = 'shop'";
     pair.shop.database.query(loss).await.unwrap();
 
-    // The limit ends before the instances renew their rows anyway, 30 s after their start.
+    // Stay well below the 30 s after which the instances renew their rows anyway.
     let registered = timeout(Duration::from_secs(20), pair.shop.registered(2));
     registered.await.expect("both register again at once");
     let program = locks(&pair.shop.nodes);

@@ -5,7 +5,7 @@ use std::fs;
 
 use anyhow::ensure;
 
-use crate::command::{announce, cargo, run, target};
+use crate::command::{announce, cargo, root, run, target};
 use crate::rendered_docs;
 
 /// The arguments of each run of clippy, except those for [`ALONE`].
@@ -67,7 +67,7 @@ fn check_documentation() -> anyhow::Result<()> {
 
     announce("documentation as on docs.rs");
     let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
-    doc.env("RUSTC_BOOTSTRAP", "redlock,stock");
+    doc.env("RUSTDOC", root().join("xtask/rustdoc-docsrs.sh"));
     run(doc.env("RUSTDOCFLAGS", "-D warnings --cfg docsrs"))?;
     for (page, feature) in BADGES {
         let html = fs::read_to_string(folder.join(page))?;

@@ -58,8 +58,9 @@ impl Instance {
     /// # Errors
     ///
     /// Returns a [`SettingsError`](crate::settings::SettingsError) for settings that contradict
-    /// each other, or for lock nodes that differ from those of the other instances. Otherwise the
-    /// error names the server that does not respond, and the cause. All parts are closed again.
+    /// each other, or for lock nodes that differ from those of the other instances. Any other
+    /// error names the server that does not respond, and the cause. After an error, the instance
+    /// closes the parts that it has opened.
     pub async fn open(settings: &Settings, mode: Mode) -> anyhow::Result<Self> {
         Self::open_with_config(&Config::from_settings(settings, mode)?).await
     }

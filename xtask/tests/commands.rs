@@ -9,7 +9,7 @@ use testkit::SqlServer;
 use testkit::documents::{Document, UNSET_SETTINGS, all, root};
 
 /// Commands that are not run, each with the reason.
-const LEFT_OUT: [(&str, &str); 13] = [
+const LEFT_OUT: [(&str, &str); 15] = [
     (
         "xtask bench RELEASE -- throughput",
         "the user names the release",
@@ -24,6 +24,8 @@ const LEFT_OUT: [(&str, &str); 13] = [
         "new advisories would fail it; `cargo xtask lint` runs its other checks",
     ),
     ("test -p xtask -- --ignored --nocapture", "this test"),
+    ("update -p NAME", CHANGES_THE_LOCK_FILE),
+    ("update -p redis", CHANGES_THE_LOCK_FILE),
     ("run -p quickstart", NEEDS_A_SERVER),
     ("run -p blocking-locks", NEEDS_A_SERVER),
     ("run -p election -- NAME", NEEDS_A_SERVER),
@@ -31,6 +33,7 @@ const LEFT_OUT: [(&str, &str); 13] = [
     ("run -p checkout", NEEDS_A_SERVER),
 ];
 
+const CHANGES_THE_LOCK_FILE: &str = "it is for the user's project, and would change our Cargo.lock";
 const NEEDS_A_SERVER: &str = "it would use the user's own server; the suite tests its code";
 
 /// Arguments that are added to commands with these beginnings, to make them harmless or short.

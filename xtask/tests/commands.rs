@@ -9,7 +9,7 @@ use testkit::SqlServer;
 use testkit::documents::{Document, UNSET_SETTINGS, all, root};
 
 /// Commands that are not run, each with the reason.
-const LEFT_OUT: [(&str, &str); 15] = [
+const LEFT_OUT: [(&str, &str); 13] = [
     (
         "xtask bench RELEASE -- throughput",
         "the user names the release",
@@ -17,8 +17,6 @@ const LEFT_OUT: [(&str, &str); 15] = [
     ("xtask prerelease slow-tests", "a part of that step"),
     ("xtask prerelease", "a release has a step of its own for it"),
     ("xtask record TAG", "it would add a recording"),
-    ("xtask", "a name in a sentence"),
-    ("xtask chaos", "a name in a sentence"),
     (
         "deny check",
         "new advisories would fail it; `cargo xtask lint` runs its other checks",

@@ -3,7 +3,8 @@
 //! No lock can stop a process that was paused between its last check of the lease and its write.
 //! The database can: each row stores the largest fencing token so far, and rejects smaller ones. A
 //! new holder first *claims* the row with its token, and then reads it. Otherwise it could read a
-//! value that an older holder is about to overwrite.
+//! value that an older holder is about to overwrite. The read checks the token too, so it cannot
+//! return an old value from a replica. The pool commits each statement by itself.
 //!
 //! Run it with `DATABASE_URL=mysql://user:password@host/database cargo run -p examples --example
 //! fenced_write`. Without this variable it starts a database server, and without `REDLOCK_NODES`
@@ -139,7 +140,7 @@ impl Prices {
     }
 
     /// Makes the row reject smaller tokens from now on, and returns the price. Returns `None` if
-    /// this token or a larger one has already claimed the row.
+    /// this token or a larger one has already claimed the row, or if the read finds another token.
     async fn try_claim_and_read_price(&self, token: FencingToken) -> anyhow::Result<Option<i64>> {
         let fence = i64::from(token);
         let claim = "UPDATE redlock_example_prices SET fence = ? WHERE id = ? AND fence < ?";
@@ -152,7 +153,12 @@ impl Prices {
         if claimed.rows_affected() == 0 {
             return Ok(None);
         }
-        self.read().await.map(Some)
+        let read = "SELECT price FROM redlock_example_prices WHERE id = ? AND fence = ?";
+        Ok(sqlx::query_scalar(read)
+            .bind(self.id)
+            .bind(fence)
+            .fetch_optional(&self.pool)
+            .await?)
     }
 
     /// Sets the price, unless another token has claimed the row since. Returns whether the write

@@ -35,7 +35,7 @@
 //! Every lease comes with a *fencing token* ([`Lease::fence`]), which is larger than all earlier
 //! tokens for the resource. The token is your only protection against a holder that was paused for
 //! longer than its lease. *Before* you read your data, store the token with it, unless a larger one
-//! is already there. Then write only if the stored token is still yours, as [the
+//! is already there. Then read and write only if the stored token is still yours, as [the
 //! guide](guide#fencing) shows.
 //!
 //! A node that restarts may have forgotten a lease that is still valid, so it does not *vote*, or

@@ -146,7 +146,8 @@ impl LockRequest {
     /// restart without their data. If `time` is longer than `max_ttl`, [`Guard::release`] tries to
     /// copy the key to any reachable nodes that lack it.
     ///
-    /// For such a job, wait for less time than you hold the lock. Avoid `try_lock`, because every
+    /// For such a job, hold the lock from the first host's start until the last has given up
+    /// waiting, but for less than the interval between runs. Avoid `try_lock`, because every
     /// host would give up if the nodes stalled for a moment. Also set [`max_hold`](Self::max_hold),
     /// or a job that hangs keeps its lock, and every later run is skipped.
     ///

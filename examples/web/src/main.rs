@@ -2,8 +2,8 @@
 //! the service crashes or is paused.
 //!
 //! Set `REDLOCK_NODES`, and start `cargo run -p web -- 127.0.0.1:8080`. Then send `POST
-//! /orders/42/pay` twice at once. Copies that you start in the same folder share the files
-//! `orders.db` and `provider.db`.
+//! /orders/42/pay` twice at once. The body stands for the card, and `declined` is one that fails.
+//! Copies that you start in the same folder share the files `orders.db` and `provider.db`.
 
 mod orders;
 mod provider;
@@ -24,9 +24,11 @@ use tokio::time::{sleep, timeout};
 use tokio_util::task::TaskTracker;
 
 use crate::orders::Orders;
-use crate::provider::Provider;
+use crate::provider::{Charge, Provider};
 
 const SECOND: Duration = Duration::from_secs(1);
+
+type Reply = Result<(StatusCode, String), ApiError>;
 
 #[derive(Clone)]
 struct Shop {
@@ -72,21 +74,33 @@ async fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn pay(State(shop): State<Shop>, Path(id): Path<i64>) -> Result<String, ApiError> {
+async fn pay(State(shop): State<Shop>, Path(id): Path<i64>, card: String) -> Reply {
     // axum drops a handler whose client disconnects, but a task runs to its end.
-    shop.payments.spawn(pay_once(shop.clone(), id)).await??;
-    Ok(format!("order {id} is paid"))
+    let payment = shop.payments.spawn(pay_once(shop.clone(), id, card));
+    Ok(match payment.await?? {
+        Charge::Paid => (StatusCode::OK, format!("order {id} is paid")),
+        Charge::Declined => (StatusCode::PAYMENT_REQUIRED, "the card was declined".into()),
+    })
 }
 
-async fn pay_once(shop: Shop, id: i64) -> anyhow::Result<()> {
+async fn pay_once(shop: Shop, id: i64, card: String) -> anyhow::Result<Charge> {
     let guard = shop.redlock.try_lock(format!("order:{id}")).await?;
-    if shop.orders.claim_and_read(id, guard.fence()).await? == "unpaid" {
-        // After a crash or a pause, the next holder repeats this call with the same key.
-        let idempotency_key = format!("order-{id}");
-        timeout(60 * SECOND, shop.provider.charge(&idempotency_key)).await??;
-        shop.orders.write(id, guard.fence(), "paid").await?;
+    let mut order = shop.orders.claim_and_read(id, guard.fence()).await?;
+    if order.state != "unpaid" {
+        return Ok(Charge::Paid);
     }
-    Ok(())
+    // Only a definite decline changes the key, so a retry after an unknown outcome repeats it.
+    let idempotency_key = match order.declines {
+        0 => format!("order-{id}"),
+        declines => format!("order-{id}-{declines}"),
+    };
+    let charge = timeout(60 * SECOND, shop.provider.charge(&card, &idempotency_key)).await??;
+    match charge {
+        Charge::Paid => order.state = "paid".into(),
+        Charge::Declined => order.declines += 1,
+    }
+    shop.orders.write(id, guard.fence(), &order).await?;
+    Ok(charge)
 }
 
 async fn state(State(shop): State<Shop>, Path(id): Path<i64>) -> (StatusCode, String) {
@@ -123,7 +137,8 @@ async fn open_database(file: &str) -> sqlx::Result<SqlitePool> {
     SqlitePool::connect_with(options).await
 }
 
-/// A failed payment. The client may always retry, because that cannot pay twice.
+/// A payment with an unknown outcome. A retry cannot pay twice while the provider remembers the
+/// key.
 struct ApiError(anyhow::Error);
 
 impl<E: Into<anyhow::Error>> From<E> for ApiError {

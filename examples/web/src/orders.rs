@@ -1,8 +1,14 @@
 //! The table of orders, protected by fencing tokens as the README of `redlock` shows.
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use redlock::FencingToken;
-use sqlx::{SqlitePool, query, query_scalar};
+use sqlx::{SqlitePool, query, query_as};
+
+pub struct Order {
+    pub state: String,
+    /// How many charges the provider has definitely declined.
+    pub declines: i64,
+}
 
 #[derive(Clone)]
 pub struct Orders(SqlitePool);
@@ -16,11 +22,14 @@ impl Orders {
             fence BIGINT NOT NULL DEFAULT 0
         )";
         query(table).execute(&database).await?;
+        // Adds the column to a table that lacks it, and fails harmlessly otherwise.
+        let column = "ALTER TABLE orders ADD COLUMN declines BIGINT NOT NULL DEFAULT 0";
+        let _ = query(column).execute(&database).await;
         Ok(Self(database))
     }
 
-    /// Stores the token, so that no earlier holder can write, and then returns the order's state.
-    pub async fn claim_and_read(&self, id: i64, token: FencingToken) -> anyhow::Result<String> {
+    /// Stores the token, so that no earlier holder can write, and then returns the order.
+    pub async fn claim_and_read(&self, id: i64, token: FencingToken) -> anyhow::Result<Order> {
         // This shop accepts any id as a new order.
         let insert = "INSERT OR IGNORE INTO orders (id, state) VALUES (?, 'unpaid')";
         query(insert).bind(id).execute(&self.0).await?;
@@ -31,14 +40,17 @@ impl Orders {
         let rows = claim.execute(&self.0).await?.rows_affected();
         ensure!(rows == 1, "a newer holder has claimed order {id}");
 
-        let read = query_scalar("SELECT state FROM orders WHERE id = ?");
-        Ok(read.bind(id).fetch_one(&self.0).await?)
+        let read = query_as("SELECT state, declines FROM orders WHERE id = ? AND fence = ?");
+        let row = read.bind(id).bind(token).fetch_optional(&self.0).await?;
+        let (state, declines) = row.context(format!("a newer holder has claimed order {id}"))?;
+        Ok(Order { state, declines })
     }
 
-    /// Sets the order's state, unless another holder has claimed the order since.
-    pub async fn write(&self, id: i64, token: FencingToken, state: &str) -> anyhow::Result<()> {
-        let write = query("UPDATE orders SET state = ? WHERE id = ? AND fence = ?");
-        let write = write.bind(state).bind(id).bind(i64::from(token));
+    /// Stores a changed order, unless another holder has claimed it since.
+    pub async fn write(&self, id: i64, token: FencingToken, order: &Order) -> anyhow::Result<()> {
+        let write = query("UPDATE orders SET state = ?, declines = ? WHERE id = ? AND fence = ?");
+        let write = write.bind(&order.state).bind(order.declines);
+        let write = write.bind(id).bind(i64::from(token));
         let rows = write.execute(&self.0).await?.rows_affected();
         ensure!(rows == 1, "a newer holder has claimed order {id}");
         Ok(())

@@ -52,7 +52,7 @@ impl Shop {
 
     /// Returns how many requests the provider got for each payment that it took.
     async fn charges(&self) -> Vec<i64> {
-        let query = sqlx::query_scalar("SELECT requests FROM charges");
+        let query = sqlx::query_scalar("SELECT requests FROM results WHERE is_paid");
         let mut provider = self.connect("provider.db").await;
         query.fetch_all(&mut provider).await.unwrap()
     }
@@ -90,10 +90,12 @@ impl Service {
         service
     }
 
-    /// Sends a request without waiting for its response.
+    /// Sends a request without waiting for its response. A second line is its body.
     async fn begin(&self, request: &str) -> TcpStream {
         let mut stream = TcpStream::connect(self.port.addr()).await.unwrap();
-        let request = format!("{request} HTTP/1.0\r\n\r\n");
+        let (line, body) = request.split_once('\n').unwrap_or((request, ""));
+        let length = body.len();
+        let request = format!("{line} HTTP/1.0\r\ncontent-length: {length}\r\n\r\n{body}");
         stream.write_all(request.as_bytes()).await.unwrap();
         stream
     }
@@ -248,6 +250,26 @@ async fn a_payment_is_charged_once_if_its_holder_is_frozen_past_its_lease() {
     assert_eq!(shop.charges().await, [2]);
 }
 
+#[tokio::test]
+async fn a_declined_card_gets_402_and_the_next_card_is_charged_once_despite_a_lost_answer() {
+    let shop = Shop::open().await;
+    let service = Service::start(&shop).await;
+    for _ in 0..2 {
+        service.until(&format!("{PAY}\ndeclined"), 402).await;
+        assert_eq!(shop.order_state().await, "unpaid");
+    }
+
+    // `FAIL` reports an error, but keeps the row.
+    let lose_answer = "CREATE TRIGGER lose_answer AFTER INSERT ON results
+        BEGIN SELECT RAISE(FAIL, 'the answer is lost'); END";
+    let mut provider = shop.connect("provider.db").await;
+    provider.execute(lose_answer).await.unwrap();
+    service.until(PAY, 503).await;
+    assert_eq!(shop.charges().await, [1]);
+    service.until(PAY, 200).await;
+    assert_eq!(shop.charges().await, [2]);
+}
+
 #[test]
 fn the_guide_shows_parts_of_this_program() {
     let guide = Document::read("redlock/docs/guide.md");
@@ -262,7 +284,10 @@ fn the_guide_shows_parts_of_this_program() {
 #[test]
 fn the_web_example_uses_the_statements_of_the_readme() {
     let readme = Document::read("redlock/README.md");
+    // The example's orders have one more column.
     let source = include_str!("../src/orders.rs");
+    let source = source.replace(", declines = ?", "");
+    let source = source.replace(", declines FROM", " FROM");
     for line in readme.in_language("sql").next().unwrap().text.lines() {
         let (statement, _comment) = line.split_once(';').unwrap();
         let placeholder = |sql: String, name| sql.replace(name, "?");

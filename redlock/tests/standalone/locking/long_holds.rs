@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use redlock::{LossReason, Redlock, RunError, SimNetwork};
-use tokio::time::{sleep, timeout};
+use tokio::time::{interval, sleep, timeout};
 
 use crate::support::recipes::scheduled_job::nightly;
 use crate::support::simulated::{LATENCY, cut_off, linked_process, process, three_nodes};
@@ -140,4 +140,22 @@ async fn the_guides_scheduled_job_runs_once_in_the_night_after_it_has_hung() {
     assert_eq!(reports.get(), 1);
     let is_reported = matches!(hung, Ok(Err(RunError::Lost(LossReason::MaxHold))));
     assert!(is_reported, "{hung:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_guides_scheduled_job_runs_once_a_day_on_timers_that_start_hours_apart() {
+    let nodes = three_nodes();
+    let reports = Cell::new(0);
+    let instance = async |number: u32| {
+        sleep(5 * HOUR * number).await;
+        let redlock = process(&nodes, number.into());
+        let mut timer = interval(24 * HOUR);
+        for _ in 0..4 {
+            timer.tick().await;
+            let report = async || reports.set(reports.get() + 1);
+            nightly(&redlock, report).await.unwrap();
+        }
+    };
+    futures_util::future::join_all((0..5).map(instance)).await;
+    assert_eq!(reports.get(), 4);
 }

@@ -1,77 +1,152 @@
 //! The SQL that the manual of `redlock` gives for fencing, run by two holders in every order of
 //! their statements. It is tested here because these tests have all three databases.
 
+mod holder;
+
 use macro_rules_attribute::apply;
-use sqlx::{AssertSqlSafe, Connection as _, MySqlConnection, Row as _, SqliteConnection};
 use testkit::documents::Document;
 
+use self::holder::{Attempt, Connection, Holder};
 use super::on_every_database;
 use crate::support::backends::Backend;
 
 const README: &str = "redlock/README.md";
 const GUIDE: &str = "redlock/docs/guide.md";
 
+/// The recipe that programs copied from version 0.1.9.
+const RELEASED_RECIPE: &str = "\
+UPDATE orders SET fence = :token WHERE id = :id AND fence < :token;
+SELECT state FROM orders WHERE id = :id;
+UPDATE orders SET state = :new WHERE id = :id AND fence = :token;";
+
+const FIRST_TOKEN: i64 = 1_798_113_600_000_000;
+
 /// Which holder runs each statement: 0 is the paused one, and 1 is its successor.
 type Schedule = Vec<usize>;
 
-/// The tokens of the two holders.
-const TOKENS: [i64; 2] = [1_798_113_600_000_000, 1_798_113_600_000_001];
-
-enum Connection {
-    Sqlite(SqliteConnection),
-    MySql(MySqlConnection),
+/// A copy of the table that answers the holders' reads, and the statements that make it lag.
+struct Replica {
+    connection: Connection,
+    freeze: &'static str,
+    catch_up: &'static str,
 }
 
-impl Connection {
-    async fn open(url: &str) -> Self {
-        if url.starts_with("sqlite:") {
-            Self::Sqlite(SqliteConnection::connect(url).await.unwrap())
-        } else {
-            Self::MySql(MySqlConnection::connect(url).await.unwrap())
+/// The table `orders`, with a connection for each holder.
+struct Orders {
+    connections: [Connection; 2],
+    replica: Option<Replica>,
+    /// The row of the current schedule.
+    id: usize,
+}
+
+impl Orders {
+    async fn create(url: &str) -> Self {
+        let mut connections = [Connection::open(url).await, Connection::open(url).await];
+        let table = "CREATE TABLE orders
+            (id BIGINT PRIMARY KEY, state BIGINT NOT NULL DEFAULT 0, fence BIGINT NOT NULL DEFAULT 0)";
+        connections[0].write(table).await;
+        Self {
+            connections,
+            replica: None,
+            id: 0,
         }
     }
 
-    /// Returns how many rows the statement has matched.
-    async fn write(&mut self, sql: &str) -> u64 {
-        let query = sqlx::raw_sql(AssertSqlSafe(sql));
-        match self {
-            Self::Sqlite(connection) => query.execute(connection).await.unwrap().rows_affected(),
-            Self::MySql(connection) => query.execute(connection).await.unwrap().rows_affected(),
+    async fn state(&mut self) -> i64 {
+        let state = format!("SELECT state FROM orders WHERE id = {}", self.id);
+        self.connections[0].read(&state).await.unwrap()
+    }
+
+    /// Lets the replica apply all changes so far, and no later ones.
+    async fn freeze_replica(&mut self) {
+        let Some(replica) = &mut self.replica else {
+            return;
+        };
+        let row = format!(
+            "SELECT 4 * fence + state FROM orders WHERE id = {}",
+            self.id
+        );
+        let current = self.connections[0].read(&row).await;
+        let caught_up = async { while replica.connection.read(&row).await != current {} };
+        let caught_up = tokio::time::timeout(testkit::PATIENCE, caught_up).await;
+        caught_up.expect("the replica does not catch up");
+        replica.connection.write(replica.freeze).await;
+    }
+
+    /// Runs a schedule on a new row, and returns which holders were accepted. If there is a
+    /// replica, it lags from the step `lags_from` on.
+    async fn run(
+        &mut self,
+        holders: [Holder<'_>; 2],
+        schedule: &[usize],
+        lags_from: usize,
+    ) -> [bool; 2] {
+        self.id += 1;
+        let insert = format!("INSERT INTO orders (id) VALUES ({})", self.id);
+        self.connections[0].write(&insert).await;
+        let mut attempts = [
+            Attempt::new(holders[0], self.id, FIRST_TOKEN),
+            Attempt::new(holders[1], self.id, FIRST_TOKEN + 1),
+        ];
+        for (step, &holder) in schedule.iter().enumerate() {
+            if step == lags_from {
+                self.freeze_replica().await;
+            }
+            let replica = self.replica.as_mut().filter(|_| step >= lags_from);
+            let replica = replica.map(|replica| &mut replica.connection);
+            let primary = &mut self.connections[holder];
+            attempts[holder].step(primary, replica).await;
+        }
+        if let Some(replica) = &mut self.replica {
+            replica.connection.write(replica.catch_up).await;
+        }
+        attempts.map(|attempt| attempt.is_accepted)
+    }
+
+    /// Checks that the row gets every deposit exactly once, if each holder that was rejected locks
+    /// again and starts from the top.
+    async fn assert_both_finish(&mut self, holders: [Holder<'_>; 2], lags_from: usize) {
+        for schedule in schedules(3) {
+            let accepted = self.run(holders, &schedule, lags_from).await;
+            let case = format!("{holders:#?} in {schedule:?}, lagging from step {lags_from}");
+            let has_replica = self.replica.is_some();
+            assert!(accepted[1] || has_replica, "the successor failed: {case}");
+            for (holder, token) in [(0, FIRST_TOKEN + 2), (1, FIRST_TOKEN + 3)] {
+                if !accepted[holder] {
+                    let mut again = Attempt::new(holders[holder], self.id, token);
+                    for _ in 0..3 {
+                        again.step(&mut self.connections[holder], None).await;
+                    }
+                    assert!(again.is_accepted, "{holder} does not finish: {case}");
+                }
+            }
+            let deposits = holders[0].deposit + holders[1].deposit;
+            assert_eq!(self.state().await, deposits, "{case}");
         }
     }
 
-    async fn read(&mut self, sql: &str) -> i64 {
-        let query = sqlx::raw_sql(AssertSqlSafe(sql));
-        match self {
-            Self::Sqlite(connection) => query.fetch_one(connection).await.unwrap().get(0),
-            Self::MySql(connection) => query.fetch_one(connection).await.unwrap().get(0),
+    async fn assert_both_finish_with(mut self, replica: Replica) {
+        self.replica = Some(replica);
+        let recipe = &recipes(README)[0];
+        for lags_from in 0..5 {
+            self.assert_both_finish(holders(recipe), lags_from).await;
         }
     }
 }
 
-/// The result of one schedule.
-#[derive(Debug)]
-struct Outcome {
-    schedule: Schedule,
-    /// Whether each holder's last statement was accepted.
-    accepted: [bool; 2],
-    state: i64,
-}
-
-impl Outcome {
-    /// Whether the state has the deposit of each accepted holder, and no other.
-    fn has_accepted_deposits(&self) -> bool {
-        self.state == i64::from(self.accepted[0]) + 2 * i64::from(self.accepted[1])
-    }
-}
-
-/// Returns the statements of each SQL block on a page.
-fn recipes(page: &str) -> Vec<Vec<String>> {
+/// Returns the SQL blocks of a page.
+fn recipes(page: &str) -> Vec<String> {
     let page = Document::read(page);
-    let statement = |line: &str| line.split(';').next().unwrap().to_owned();
-    let blocks = page.in_language("sql");
-    let blocks = blocks.map(|block| block.text.lines().map(statement).collect());
-    blocks.collect()
+    Vec::from_iter(page.in_language("sql").map(|block| block.text.clone()))
+}
+
+/// The paused holder adds 1 to what it has read, and its successor adds 2.
+fn holders(recipe: &str) -> [Holder<'_>; 2] {
+    [1, 2].map(|deposit| Holder {
+        recipe,
+        deposit,
+        has_autocommit: true,
+    })
 }
 
 /// Returns every way to interleave two holders that have this many statements each.
@@ -82,63 +157,84 @@ fn schedules(statements: usize) -> Vec<Schedule> {
         .collect()
 }
 
-/// Runs the recipe in every schedule, each on a new row. The paused holder adds 1 to what it has
-/// read, and its successor adds 2. A holder stops at an `UPDATE` that matches no row.
-async fn run_in_every_order(backend: &Backend, recipe: &[String]) -> Vec<Outcome> {
-    let url = &backend.url;
-    let mut connections = [Connection::open(url).await, Connection::open(url).await];
-    let table = "DROP TABLE IF EXISTS orders; CREATE TABLE orders
-        (id BIGINT PRIMARY KEY, state BIGINT NOT NULL DEFAULT 0, fence BIGINT NOT NULL DEFAULT 0)";
-    connections[0].write(table).await;
-    let mut outcomes = Vec::new();
-    for (id, schedule) in schedules(recipe.len()).into_iter().enumerate() {
-        let insert = format!("INSERT INTO orders (id) VALUES ({id})");
-        connections[0].write(&insert).await;
-        let mut statements = [recipe.iter(), recipe.iter()];
-        let mut new_states = [1, 2];
-        let mut accepted = [true, true];
-        for &holder in &schedule {
-            let sql = statements[holder].next().unwrap();
-            let sql = sql
-                .replace(":id", &id.to_string())
-                .replace(":token", &TOKENS[holder].to_string())
-                .replace(":new", &new_states[holder].to_string());
-            if sql.starts_with("SELECT") {
-                new_states[holder] += connections[holder].read(&sql).await;
-            } else if accepted[holder] {
-                accepted[holder] = connections[holder].write(&sql).await == 1;
-            }
-        }
-        let state = format!("SELECT state FROM orders WHERE id = {id}");
-        outcomes.push(Outcome {
-            schedule,
-            accepted,
-            state: connections[0].read(&state).await,
-        });
+#[apply(on_every_database)]
+async fn the_fencing_recipe_loses_no_update_even_next_to_the_released_one(backend: &Backend) {
+    let recipe = &recipes(README)[0];
+    let mut orders = Orders::create(&backend.url).await;
+    let (current, released) = (holders(recipe), holders(RELEASED_RECIPE));
+    for pair in [
+        current,
+        [current[0], released[1]],
+        [released[0], current[1]],
+    ] {
+        orders.assert_both_finish(pair, 0).await;
     }
-    outcomes
+    assert_eq!(&recipes(GUIDE)[0], recipe);
 }
 
 #[apply(on_every_database)]
-async fn the_fencing_recipe_loses_no_accepted_update_in_any_order(backend: &Backend) {
+async fn the_fencing_recipe_blocks_no_holder_without_autocommit(backend: &Backend) {
     let recipe = &recipes(README)[0];
-    let outcomes = run_in_every_order(backend, recipe).await;
-    for outcome in &outcomes {
-        let Outcome { schedule, .. } = outcome;
-        assert!(outcome.has_accepted_deposits(), "{outcome:?}");
-        assert!(outcome.accepted[1], "the successor failed in {schedule:?}");
+    let holders = holders(recipe).map(|holder| Holder {
+        has_autocommit: false,
+        ..holder
+    });
+    let mut orders = Orders::create(&backend.url).await;
+    orders.assert_both_finish(holders, 0).await;
+}
+
+#[apply(on_every_database)]
+async fn the_fencing_recipe_finishes_if_a_holder_changes_nothing(backend: &Backend) {
+    let recipe = &recipes(README)[0];
+    let mut orders = Orders::create(&backend.url).await;
+    for unchanging in 0..2 {
+        let mut holders = holders(recipe);
+        holders[unchanging].deposit = 0;
+        orders.assert_both_finish(holders, 0).await;
     }
-    assert!(outcomes.iter().any(|outcome| outcome.accepted[0]));
-    assert_eq!(&recipes(GUIDE)[0], recipe);
+}
+
+#[apply(on_every_database)]
+async fn the_fencing_recipe_loses_no_update_if_it_reads_an_old_snapshot(backend: &Backend) {
+    let orders = Orders::create(&backend.url).await;
+    let snapshot = Replica {
+        connection: Connection::open(&backend.url).await,
+        freeze: "BEGIN; SELECT COUNT(*) FROM orders",
+        catch_up: "COMMIT",
+    };
+    orders.assert_both_finish_with(snapshot).await;
 }
 
 #[apply(on_every_database)]
 async fn the_guides_write_without_a_claim_is_right_only_without_a_read(backend: &Backend) {
     let write = &recipes(GUIDE)[1];
-    for outcome in run_in_every_order(backend, write).await {
-        assert_eq!(outcome.state, 2, "{outcome:?}");
+    let mut orders = Orders::create(&backend.url).await;
+    for schedule in schedules(1) {
+        orders.run(holders(write), &schedule, 0).await;
+        assert_eq!(orders.state().await, 2, "{schedule:?}");
     }
-    let read = "SELECT state FROM orders WHERE id = :id".to_owned();
-    let outcomes = run_in_every_order(backend, &[read, write[0].clone()]).await;
-    assert!(!outcomes.iter().all(Outcome::has_accepted_deposits));
+    let after_a_read = format!("SELECT state FROM orders WHERE id = :id;\n{write}");
+    let accepted = orders.run(holders(&after_a_read), &[0, 1, 0, 1], 0).await;
+    assert_eq!((accepted, orders.state().await), ([true, true], 2));
+}
+
+#[cfg(feature = "server-tests")]
+mod system {
+    use super::*;
+    use crate::support::cluster::{self, Cluster, Kind};
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_fencing_recipe_loses_no_update_if_it_reads_a_lagging_replica() {
+        let pair = Cluster::start(Kind::Pair).await;
+        let [primary, replica] = [&pair.servers[0], &pair.servers[1]];
+        let orders = Orders::create(&primary.url("stock")).await;
+        let table = "SHOW TABLES FROM stock";
+        testkit::eventually(|| cluster::returns_rows(replica, table)).await;
+        let replica = Replica {
+            connection: Connection::open(&replica.url("stock")).await,
+            freeze: "STOP SLAVE SQL_THREAD",
+            catch_up: "START SLAVE SQL_THREAD",
+        };
+        orders.assert_both_finish_with(replica).await;
+    }
 }

@@ -1,4 +1,6 @@
 # Alerts for Prometheus: name this file under `rule_files`, and the scrape job `stock`. docs/monitoring.md explains what to do.
+# The Prometheus Operator loads rules only from a PrometheusRule. Put `groups` under the `spec` of one, and for
+# kube-prometheus-stack, give it the label `release` with the name of your Helm release.
 # Scrape at least once a minute, because a rate needs two samples. Keep the window of each `rate` shorter than its alert's
 # `for`, or a brief problem starts the alert after it is over.
 groups:

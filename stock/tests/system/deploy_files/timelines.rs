@@ -106,20 +106,47 @@ fn every_alert_starts_in_long_trouble_and_none_over_two_minutes_after_its_troubl
     let alerts = Vec::from_iter(alerts);
     for interval in [15, MINUTE] {
         let durations = [30, 60, 150, 240, 360, 540, 990, LONGEST_TROUBLE];
-        let cases = json!({
-            "rule_files": [RULES],
-            "evaluation_interval": format!("{interval}s"),
-            "tests": durations.map(|lasts| timeline(lasts, interval, &alerts)),
-        });
-        let file = tempfile::NamedTempFile::new().unwrap();
-        // JSON is valid YAML.
-        std::fs::write(&file, cases.to_string()).unwrap();
-        assert_succeeds(
-            Command::new("promtool")
-                .args(["test", "rules"])
-                .arg(file.path()),
-        );
+        let cases = durations.map(|lasts| timeline(lasts, interval, &alerts));
+        assert_cases_pass(&cases, interval);
     }
+}
+
+#[test]
+fn failures_at_the_documented_distance_start_their_alert_at_every_scrape_interval() {
+    let manual = include_str!("../../../docs/monitoring.md");
+    let (_, limit) = manual.split_once("Failures over ").unwrap();
+    let (seconds, _) = limit.split_once(" seconds apart").unwrap();
+    let distance: u32 = seconds.parse().unwrap();
+    // From 41 s on, a window of two minutes sometimes has only two samples.
+    let cases = [15, 41, MINUTE].map(|interval| {
+        let times = (0..=TIMELINE_ENDS / interval).map(|scrape| scrape * interval);
+        let failures = Vec::from_iter(times.map(|now| (now / distance).to_string()));
+        let series = r#"stock_http_requests_total{status="503"}"#;
+        json!({
+            "name": format!("a scrape every {interval} s"),
+            "interval": format!("{interval}s"),
+            "input_series": [{"series": series, "values": failures.join(" ")}],
+            "promql_expr_test": [started_since(0, 7, &["StockNoInstanceUp", "StockRequestsFail"])],
+        })
+    });
+    // The evaluations drift against the scrapes, so some see as few samples as possible.
+    assert_cases_pass(&cases, 7);
+}
+
+fn assert_cases_pass(cases: &[Value], evaluation_interval: u32) {
+    let cases = json!({
+        "rule_files": [RULES],
+        "evaluation_interval": format!("{evaluation_interval}s"),
+        "tests": cases,
+    });
+    let file = tempfile::NamedTempFile::new().unwrap();
+    // JSON is valid YAML.
+    std::fs::write(&file, cases.to_string()).unwrap();
+    assert_succeeds(
+        Command::new("promtool")
+            .args(["test", "rules"])
+            .arg(file.path()),
+    );
 }
 
 /// Prometheus evaluates only once a minute by default, so `for: 1m` could take two.

@@ -15,6 +15,7 @@ mod retention;
 mod schema;
 mod skus;
 mod transactions;
+mod undone_import;
 
 /// Runs an `async fn(&Backend)` on a new database of each kind.
 macro_rules! on_every_database {

@@ -309,3 +309,32 @@ async fn no_buyer_gets_a_missing_unit_between_the_steps_for_a_shortage() {
         .await
         .is_problem(409, "version_conflict");
 }
+
+/// Twelve shirts of size S are booked as M, and then none, one or both of the sizes are counted.
+#[test]
+fn a_corrected_delivery_ends_with_the_stock_on_the_shelf_even_after_a_count() {
+    for counts in ["", "TEE-M,1000", "TEE-S,12", r"TEE-M,1000\nTEE-S,12"] {
+        let mut page = Document::read("stock/docs/files.md");
+        page.blocks.retain(|block| block.language == "console");
+        page.blocks.truncate(3);
+        let skips_counted = page.text.contains("Skip any record that has been counted");
+        let is_skipped = |sku| skips_counted && counts.contains(sku);
+        let correction = page.blocks[2].text.clone();
+        let (removal, booking) = correction.split_at(correction.find("$ printf").unwrap());
+
+        let mut steps = String::new();
+        if !counts.is_empty() {
+            steps += &format!("$ printf 'sku,stock\\n{counts}' | stock import - --apply\n");
+        }
+        for (sku, step) in [("TEE-M", removal), ("TEE-S", booking)] {
+            if !is_skipped(sku) {
+                steps += step;
+            }
+        }
+        page.blocks[2].text =
+            steps + "$ stock export | cut -d, -f1,5 | grep TEE | sort\nTEE-M,1000\nTEE-S,12\n";
+        let port = Port::draw().unwrap();
+        let here = format!(":{}", port.number());
+        page.run(&shell_with_stock(&port), &[(":8080", &here)]);
+    }
+}

@@ -73,9 +73,9 @@ const SYSTEMD: Need = Need {
 };
 
 const SQL_CLIENTS: Need = Need {
-    what: "mysql and mysqldump",
-    packages: &["mariadb-client"],
-    present: || on_path("mysql") && on_path("mysqldump"),
+    what: "mysql, mysqldump and mysqlbinlog",
+    packages: &["mariadb-client", "mariadb-server"],
+    present: || on_path("mysql") && on_path("mysqldump") && on_path("mysqlbinlog"),
     replaceable: false,
     needed_by: |test| test.is_in("system") && test.is_in("restore") || test.is_in("rebuilt_pair"),
 };

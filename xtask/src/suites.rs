@@ -31,7 +31,7 @@ pub(crate) const SHORT_TARGETS: [&str; 9] = [
 ];
 
 /// The slow suite: tests that take long, and that few changes can break.
-const SLOW: [&str; 10] = [
+const SLOW: [&str; 11] = [
     // They test the chaos checks and the benches, and not the product.
     "package(=chaos) & test(/::planted::/)",
     "test(/^system::bench::/)",
@@ -43,6 +43,8 @@ const SLOW: [&str; 10] = [
     // Three failovers of the manual's pair, with thousands of commits in between. The long suite
     // runs one failover.
     "test(/^checks::clusters::system::rebuilt_pair::/)",
+    // The binary logs of the manual's clusters. The long suite replays the log of one server.
+    "test(/^system::restore::replay::(galera|pair)::/)",
     // The image, and the system of docker-compose.yml.
     "test(/^containers::compose::/)",
     // The other suites run these on MariaDB. The checks of the SQL statements run on MySQL for

@@ -86,9 +86,8 @@ fn sqlite_file(settings: &Settings) -> Result<PathBuf, SettingsError> {
     match settings.database()? {
         DatabaseUrl::Sqlite(file) => Ok(file.path),
         server @ DatabaseUrl::MySql(_) => {
-            let reason = "this command is for SQLite only; back up a server with `mysqldump \
-                --single-transaction --loose-set-gtid-purged=OFF`, and restore it as \
-                docs/backup.md shows";
+            let reason = "this command is for SQLite only; back up and restore a server with \
+                `mysqldump` and its binary log, as docs/backup.md shows";
             Err(SettingsError::new("DATABASE_URL", server, reason))
         }
     }

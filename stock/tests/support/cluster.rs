@@ -51,7 +51,10 @@ impl Cluster {
     }
 
     async fn galera() -> Self {
-        let mut servers = settings("[mariadbd]").start_galera(3).await.unwrap();
+        let mut servers = settings(MANUAL, "[mariadbd]")
+            .start_galera(3)
+            .await
+            .unwrap();
         // The founder comes last, so that it is never the one to fail.
         servers.reverse();
         let kind = Kind::Galera;
@@ -61,7 +64,7 @@ impl Cluster {
     async fn group() -> Self {
         let mut servers = Vec::new();
         for id in 1..=3 {
-            let builder = settings("[mysqld]").arg(format!("--server-id={id}"));
+            let builder = settings(MANUAL, "[mysqld]").arg(format!("--server-id={id}"));
             let small = builder.arg("--loose-group-replication-message-cache-size=128M");
             servers.push(small.start_container().await.unwrap());
         }
@@ -99,7 +102,7 @@ impl Cluster {
     async fn pair() -> Self {
         let mut servers = Vec::new();
         for id in 1..=2 {
-            let builder = settings("[mariadb]").arg(format!("--server-id={id}"));
+            let builder = settings(MANUAL, "[mariadb]").arg(format!("--server-id={id}"));
             servers.push(builder.start().await.unwrap());
         }
         run(&servers[0], &recipe("-- on the primary")).await;
@@ -203,9 +206,9 @@ pub(crate) fn recipe(start: &str) -> String {
     block.unwrap().text.clone()
 }
 
-/// A server with the settings of the manual that begin with this header.
-fn settings(header: &str) -> SqlBuilder {
-    let manual = Document::read(MANUAL);
+/// A server with the settings on this page that begin with this header.
+pub(crate) fn settings(page: &str, header: &str) -> SqlBuilder {
+    let manual = Document::read(page);
     let mut blocks = manual.in_language("ini");
     let block = blocks.find(|block| block.text.starts_with(header)).unwrap();
     let lines = block.text.lines().skip(1);

@@ -26,16 +26,14 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("stock/README.md", "rust", "doc tests"),
     ("stock/README.md", "toml", "this file"),
     ("stock/docs/backup.md", "sh", "restore.rs"),
-    (
-        "stock/docs/backup.md",
-        "sql",
-        "restore.rs and checks/database/retention.rs",
-    ),
+    ("stock/docs/backup.md", "sql", "retention.rs"),
     ("stock/docs/clusters.md", "ini", "checks/clusters.rs"),
     ("stock/docs/clusters.md", "sh", "checks/clusters/rebuild.rs"),
     ("stock/docs/clusters.md", "sql", "checks/clusters.rs"),
+    ("stock/docs/deploying.md", "ini", "restore/replay.rs"),
     ("stock/docs/deploying.md", "nginx", "nginx.rs"),
     ("stock/docs/deploying.md", "sql", "this file"),
+    ("stock/docs/files.md", "sql", "undone_import.rs"),
 ];
 
 /// The service runs beside the next commands. The demo is shortened. `curl` ignores the user's

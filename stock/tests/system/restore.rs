@@ -3,6 +3,7 @@
 
 mod lost_requests;
 mod manual;
+mod replay;
 mod setbacks;
 
 use std::ops::Range;
@@ -11,6 +12,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde_json::json;
+use testkit::documents::Document;
 use testkit::{SqlServer, eventually_within};
 
 use self::manual::{Operator, block};
@@ -22,17 +24,17 @@ const VARIANTS: [u64; 3] = [1, 2, 3];
 async fn back_up_during_a_sale(operator: &Operator) -> Range<u64> {
     let program = operator.serve().await;
     let client = &program.client;
-    for variant in VARIANTS {
-        client.make(variant, 1_000_000).await;
-    }
+    let record = |id| json!({"variant_id": id, "product_id": id, "stock": 1_000_000});
+    let records = json!({"records": VARIANTS.map(record)});
+    client.post("/v1/stocks", records).await.ok();
     let records = json!({"records": [{"sku": "茶碗-🍵", "stock": 5}]});
     client.post("/v1/stocks", records).await.ok();
     let cart = json!({"request_id": "cart", "expires_in": 3_600, "lines": [{"sku": "茶碗-🍵", "quantity": 2}]});
     client.post("/v1/orders/open/lock", cart).await.ok();
     let (sold, is_over) = (AtomicU64::new(0), AtomicBool::new(false));
     let buy = async |variant: u64| {
-        for order in (0..).take_while(|_| !is_over.load(SeqCst)) {
-            let id = format!("{variant}-{order}");
+        while !is_over.load(SeqCst) {
+            let id = format!("{:x}", rand::random::<u64>());
             let body = json!({"quantity": 1, "order_id": id, "request_id": id});
             client.change(variant, "lock", body).await.ok();
             sold.fetch_add(1, SeqCst);
@@ -145,6 +147,30 @@ async fn stock_restore_names_the_step_that_ends_the_cursors_of_the_feed() {
     let said = operator.run(&operator.restore).await;
     assert!(said.contains("`stock cache clear --restored`"), "{said}");
     assert!(said.contains("payment notifications"), "{said}");
+}
+
+#[tokio::test]
+async fn the_documented_statements_shrink_the_files_of_a_pruned_log() {
+    let server = SqlServer::start().await.unwrap();
+    let manual = Document::read(manual::MANUAL);
+    let log_file = "SELECT FILE_SIZE FROM information_schema.INNODB_SYS_TABLESPACES
+        WHERE NAME = \"stock/product_stock_logs\"";
+    let on_server = format!("mysql --host=db --user=root --silent --execute='{log_file}'");
+    for (operator, statement, size) in [
+        (Operator::of_sqlite(), "VACUUM;", "cat stock.db* | wc -c"),
+        (Operator::of_new(&server).await, "OPTIMIZE", &on_server),
+    ] {
+        let _idle_instance = operator.serve().await;
+        let counts = "for stock in 1 2 3 4 5; do
+            (echo variant_id,stock; seq -f %g,$stock 500) | stock import - --apply; done";
+        operator.run(counts).await;
+        operator.run("stock logs prune --before 0s").await;
+        let size = async || operator.run(size).await.trim().parse::<u64>().unwrap();
+        let before = size().await;
+        let statement = manual.commands_of(statement).next().unwrap();
+        operator.query(statement).await;
+        assert!(size().await < before / 2, "{statement}");
+    }
 }
 
 #[tokio::test]

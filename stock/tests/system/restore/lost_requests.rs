@@ -1,4 +1,5 @@
-//! Orders are paid and shipped after the backup. While the operator follows the manual, a payment
+//! Orders are paid and shipped after the backup, and no binary log has them. While the operator
+//! follows the manual, a payment
 //! provider repeats its notifications, and a buyer wants every item.
 
 use std::collections::BTreeMap;
@@ -8,7 +9,7 @@ use testkit::documents::Document;
 use testkit::{SqlServer, eventually};
 use tokio::task::block_in_place;
 
-use super::manual::{Operator, block, restore_steps};
+use super::manual::{Operator, steps};
 use crate::support::checkout::{Checkout, Held, Payment};
 use crate::support::cluster::{self, Cluster, Kind};
 use crate::support::program::Service;
@@ -20,29 +21,35 @@ const STOCK_LIST: &str = "sku,warehouse,stock\nMUG,0,3\nPOSTER,0,1\nTEE,0,2\nTEE
 /// A delivery with a new item, and more of a known one.
 const DELIVERY: &str = "sku,quantity\nCAP,1\nPOSTER,1";
 
-/// A count, which finds that a mug is missing.
-const COUNT: &str = "sku,stock\nMUG,2";
+/// A count, which finds that a mug is missing, and lists a new item.
+const COUNT: &str = "sku,stock\nMUG,2\nPEN,1";
 
-/// How many units of each item there are to sell.
-const SUPPLY: [(&str, usize); 4] = [("CAP", 1), ("MUG", 2), ("POSTER", 2), ("TEE", 3)];
+/// How many units of each item there are to sell. One cap is sold again after its return.
+const SUPPLY: [(&str, usize); 5] = [
+    ("CAP", 2),
+    ("MUG", 2),
+    ("PEN", 1),
+    ("POSTER", 2),
+    ("TEE", 3),
+];
 
-// The columns of the manual's query.
-const REQUEST_ID: usize = 0;
-const ORDER_ID: usize = 1;
-const VARIANT_ID: usize = 2;
-const VERSION: usize = 5;
-const ACTION: usize = 6;
+/// A successful request for an order.
+#[derive(Clone)]
+struct Request {
+    order: String,
+    endpoint: &'static str,
+    body: Value,
+}
 
 /// A shop whose orders have one unit each.
 struct Shop<'a> {
     operator: &'a Operator,
     service: Option<Service>,
-    /// The path and body of each successful request, by its id.
-    sent: BTreeMap<String, (String, Value)>,
+    sent: Vec<Request>,
     /// The item of each order whose customer has paid.
     payments: BTreeMap<String, &'static str>,
-    /// The export from just before the loss.
-    export: String,
+    /// The levels just before the loss.
+    levels: String,
     customers_are_held_back: bool,
     notifications_are_held_back: bool,
 }
@@ -53,9 +60,9 @@ impl<'a> Shop<'a> {
         let mut shop = Self {
             operator,
             service: Some(operator.serve().await),
-            sent: BTreeMap::new(),
+            sent: Vec::new(),
             payments: BTreeMap::new(),
-            export: String::new(),
+            levels: String::new(),
             customers_are_held_back: false,
             notifications_are_held_back: false,
         };
@@ -86,32 +93,52 @@ impl<'a> Shop<'a> {
         self.set_cart("6", "CAP").await;
         self.pay("6", "CAP").await;
         self.rename_caps().await;
+        self.send("6", "deduct", "parcel-1", json!({})).await;
+        let cap = json!({"lines": [{"sku": "CAP-RED", "quantity": 1}]});
+        self.send("6", "return", "return-1", cap).await;
         self.import(COUNT, "").await;
+        self.set_cart("7", "PEN").await;
+        self.pay("7", "PEN").await;
+        self.send("7", "deduct", "parcel-1", json!({})).await;
         // The first notification of this payment comes only after the loss.
-        self.set_cart("7", "MUG").await;
-        self.payments.insert("7".to_owned(), "MUG");
-        self.export = self.operator.run("stock export").await;
+        self.set_cart("8", "MUG").await;
+        self.payments.insert("8".to_owned(), "MUG");
+        self.levels = self.current_levels().await;
+    }
+
+    /// The export, without the ids that a new record draws.
+    async fn current_levels(&self) -> String {
+        let export = "stock export | cut -d, -f1,3,5- | sort";
+        self.operator.run(export).await
     }
 
     fn client(&self) -> &Client {
         &self.service.as_ref().unwrap().client
     }
 
-    async fn send(&mut self, order: &str, endpoint: &str, name: &str, mut body: Value) {
-        let (id, path) = (
-            format!("{order}-{name}"),
-            format!("/v1/orders/{order}/{endpoint}"),
-        );
-        body["request_id"] = json!(id);
-        self.client().post(&path, body.clone()).await.ok();
-        self.sent.insert(id, (path, body));
+    async fn send(&mut self, order: &str, endpoint: &'static str, name: &str, mut body: Value) {
+        body["request_id"] = json!(format!("{order}-{name}"));
+        let request = Request {
+            order: order.to_owned(),
+            endpoint,
+            body,
+        };
+        self.post(&request).await;
+        self.sent.push(request);
     }
 
+    async fn post(&self, request: &Request) {
+        let path = format!("/v1/orders/{}/{}", request.order, request.endpoint);
+        self.client().post(&path, request.body.clone()).await.ok();
+    }
+
+    /// Sets the cart under a new id.
     async fn set_cart(&mut self, order: &str, sku: &str) {
         let warehouses = if sku == "TEE" { vec![0, 1] } else { vec![0] };
         let lines = json!([{"sku": sku, "quantity": 1, "warehouse_ids": warehouses}]);
         let cart = json!({"replace": true, "expires_in": 900, "lines": lines});
-        self.send(order, "lock", "cart-1", cart).await;
+        let name = format!("cart-{}", self.sent.len());
+        self.send(order, "lock", &name, cart).await;
     }
 
     async fn pay(&mut self, order: &str, sku: &'static str) {
@@ -167,39 +194,46 @@ impl<'a> Shop<'a> {
         }
     }
 
-    async fn resend_lost_requests(&mut self) {
-        let overdue = "SELECT id FROM stock_holds WHERE expires_at < '2021-01-01'";
-        eventually(async || self.operator.query(overdue).await.is_empty()).await;
-        let lost = self.operator.lost_changes().await;
-        assert!(lost.iter().all(|row| row[REQUEST_ID] != "1-paid"));
-        let (creations, changes): (Vec<_>, _) = lost.iter().partition(|row| row[VERSION] == "0");
-        for row in creations {
-            let record = json!({"sku": "CAP", "variant_id": row[VARIANT_ID], "stock": 0});
-            let records = json!({"records": [record]});
-            self.client().post("/v1/stocks", records).await.ok();
+    /// Resends the whole history, because the shop cannot tell exactly where the backup ends.
+    async fn resend_order_requests(&mut self) {
+        let mut requests = self.sent.clone();
+        requests.retain(|request| request.endpoint != "lock");
+        for request in requests {
+            if request.endpoint == "reserve" && self.is_lost(&request).await {
+                let sku = self.payments[&request.order];
+                self.set_cart(&request.order, sku).await;
+            }
+            self.post(&request).await;
+            self.let_buyer_and_provider_act();
         }
-        self.rename_caps().await;
+    }
 
-        let mut delivery = Some(DELIVERY);
-        for row in changes {
-            let (id, order) = (&row[REQUEST_ID], &row[ORDER_ID]);
-            if let Some((path, body)) = self.sent.get(id) {
-                self.client().post(path, body.clone()).await.ok();
-            } else if id.starts_with("expire:") {
-                let path = format!("/v1/orders/{order}/extend");
-                self.client()
-                    .post(&path, json!({"expires_in": 1}))
-                    .await
-                    .ok();
-                self.until_expired(order).await;
-            } else if row[ACTION] == "reset" {
-                self.import(COUNT, "").await;
-            } else if let Some(file) = delivery.take() {
-                self.import(file, "--add note-1").await;
+    async fn is_lost(&self, request: &Request) -> bool {
+        let id = request.body["request_id"].as_str().unwrap();
+        let path = format!("/v1/requests/{id}");
+        self.client().get(&path).await.status == 404
+    }
+
+    async fn resend_lost_requests(&mut self) {
+        self.until_expired("2").await;
+        for step in steps("Resending lost requests") {
+            let says = |words| step.contains(words);
+            if says("Repeat other imports only with `--create-only`") {
+                self.import(STOCK_LIST, "--create-only").await;
+                self.import(DELIVERY, "--add note-1").await;
+                self.rename_caps().await;
+                self.import(COUNT, "--create-only").await;
+            } else if says("Resend payments") {
+                self.resend_order_requests().await;
+            } else if says("whose payment is pending") {
+                self.set_cart("8", "MUG").await;
+            } else {
+                assert!(says("were counted"), "this step is not tested: {step}");
+                self.import("sku,stock\nMUG,2\nPEN,0", "").await;
             }
             self.let_buyer_and_provider_act();
         }
-        assert_eq!(self.operator.run("stock export").await, self.export);
+        assert_eq!(self.current_levels().await, self.levels);
     }
 
     /// Does what a step of the manual says.
@@ -210,18 +244,15 @@ impl<'a> Shop<'a> {
             self.notifications_are_held_back = says("notifications");
         } else if says("Stop all instances") {
             self.service.take().unwrap().kill();
-        } else if says("as shown below") {
-            self.operator.save().await;
+        } else if says("Restore [MySQL") {
             self.operator.run(&self.operator.restore).await;
-            // This cart was paid in time, but the backup is old and does not know that.
-            self.let_cart_run_out("2").await;
         } else if says("Run the command below") {
             self.operator.check().await;
-        } else if says("Postpone the expiry") {
-            self.operator.postpone_carts().await;
         } else if says("Start the instances") {
+            // This cart was paid in time, but the restored database does not know that.
+            self.let_cart_run_out("2").await;
             self.service = Some(self.operator.serve().await);
-        } else if says("Resend the lost requests") {
+            assert!(self.is_lost(self.sent.last().unwrap()).await);
             self.resend_lost_requests().await;
         } else if says("Let the notifications through") {
             self.notifications_are_held_back = false;
@@ -246,7 +277,7 @@ pub(super) async fn assert_restore_keeps_later_orders(operator: &Operator) {
     let mut shop = Shop::open(operator).await;
     operator.run(&operator.backup).await;
     shop.go_on_selling().await;
-    for step in restore_steps() {
+    for step in steps("Restore") {
         shop.take_step(&step).await;
     }
     shop.assert_each_unit_is_sold_once().await;
@@ -260,15 +291,7 @@ async fn the_restore_steps_refund_no_shipped_order_and_sell_no_unit_twice_on_sql
 #[tokio::test(flavor = "multi_thread")]
 async fn the_restore_steps_refund_no_shipped_order_and_sell_no_unit_twice_on_mariadb() {
     let server = SqlServer::start().await.unwrap();
-    let operator = Operator::of_new(&server).await;
-    assert_restore_keeps_later_orders(&operator).await;
-
-    let second_attempt = operator.try_run(&block("saved.sql")).await;
-    assert!(!second_attempt.status.success(), "{second_attempt:?}");
-    // Entries that are pruned after the restore do not look lost.
-    operator.run("stock logs prune --before 0s").await;
-    let lost = operator.lost_changes().await;
-    assert!(lost.iter().all(|row| row[REQUEST_ID] != "1-paid"));
+    assert_restore_keeps_later_orders(&Operator::of_new(&server).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -276,7 +299,7 @@ async fn resending_after_a_lossy_failover_refunds_no_shipped_order_and_sells_no_
     let pair = Cluster::start(Kind::Pair).await;
     let [primary, replica] = [&pair.servers[0], &pair.servers[1]];
     let before = Operator::of(primary);
-    let after = Operator::of(replica).with_old_server(primary);
+    let after = Operator::of(replica);
     let mut shop = Shop::open(&before).await;
     cluster::run(primary, "SET GLOBAL rpl_semi_sync_master_enabled = OFF").await;
     cluster::run(replica, "STOP SLAVE IO_THREAD").await;
@@ -293,11 +316,7 @@ async fn resending_after_a_lossy_failover_refunds_no_shipped_order_and_sells_no_
     shop.service = Some(after.serve().await);
     shop.let_buyer_and_provider_act();
 
-    primary.restart().await.unwrap();
-    assert!(advice.contains("`mysqldump` the old primary and `mysql` the new one"));
-    let save = block("saved.sql").replace("mysqldump --host=db", "mysqldump --host=old");
-    after.run(&save).await;
-    let mut steps = restore_steps();
+    let mut steps = steps("Restore");
     steps.retain(|step| !advice.contains(&format!("skip step {}", &step[..1])));
     for step in steps {
         shop.take_step(&step).await;

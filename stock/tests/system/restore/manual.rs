@@ -13,13 +13,14 @@ use tokio::process::Command;
 use crate::support::cluster;
 use crate::support::program::{STOCK, Service};
 
-const MANUAL: &str = "stock/docs/backup.md";
+pub(super) const MANUAL: &str = "stock/docs/backup.md";
 
 /// An operator's shell, in an empty folder.
 pub(super) struct Operator {
     folder: TempDir,
-    url: String,
-    /// Shell functions that lead `mysql` and `mysqldump` to the servers. Empty for SQLite.
+    /// The database of the instances.
+    pub(super) url: String,
+    /// Shell functions that lead the clients to the servers. Empty for SQLite.
     clients: String,
     /// The manual's commands for this database.
     pub(super) backup: String,
@@ -40,17 +41,23 @@ impl Operator {
         }
     }
 
-    /// Creates the database and its user, as deploying.md does.
+    /// Creates the database and its user, as deploying.md does. A server without a binary log gets
+    /// the backup command without a position.
     pub(super) async fn of_new(server: &SqlServer) -> Self {
         let deploying = Document::read("stock/docs/deploying.md");
         cluster::run(server, &deploying.in_language("sql").next().unwrap().text).await;
-        Self::of(server)
+        let mut operator = Self::of(server);
+        if operator.query("SELECT @@log_bin").await == [["0"]] {
+            operator.backup = operator.backup.replace("--master-data=2", "");
+        }
+        operator
     }
 
     /// This server is the manual's host `db`.
     pub(super) fn of(server: &SqlServer) -> Self {
         let by_host = r#"mysql() { "on_${1#--host=}" mysql "${@:2}"; }
-            mysqldump() { "on_${1#--host=}" mysqldump "${@:2}"; }"#;
+            mysqldump() { "on_${1#--host=}" mysqldump "${@:2}"; }
+            mysqlbinlog() { command mysqlbinlog --no-defaults "$@"; }"#;
         Self {
             folder: TempDir::new().unwrap(),
             url: format!("mysql://stock:secret@{}/stock", server.addr()),
@@ -65,6 +72,14 @@ impl Operator {
     pub(super) fn with_old_server(mut self, server: &SqlServer) -> Self {
         self.clients += &shell_function_for("old", server);
         self
+    }
+
+    /// Keeps the folder, but makes another server the host `db`.
+    pub(super) fn moved_to(self, server: &SqlServer) -> Self {
+        Self {
+            folder: self.folder,
+            ..Self::of(server)
+        }
     }
 
     pub(super) fn backup_file(&self) -> PathBuf {
@@ -110,31 +125,6 @@ impl Operator {
         assert!(said.contains("is consistent"), "{said}");
     }
 
-    /// Saves the current database. With SQLite, the restore does that itself.
-    pub(super) async fn save(&self) {
-        if !self.is_sqlite() {
-            self.run(&block("saved.sql")).await;
-        }
-    }
-
-    /// Runs the manual's statement that postpones the expiry of carts.
-    pub(super) async fn postpone_carts(&self) {
-        let statement = block("UPDATE stock_holds");
-        self.query(&statement.replace("'2027-", "'2127-")).await;
-    }
-
-    /// Runs the manual's query for lost changes.
-    pub(super) async fn lost_changes(&self) -> Vec<Vec<String>> {
-        let mut sql = block("FROM stock_saved.");
-        if self.is_sqlite() {
-            let manual = Document::read(MANUAL);
-            let attach = manual.commands_of("ATTACH").next().unwrap();
-            let folder = format!("'{}/stock.db", self.folder.path().display());
-            sql = format!("{}; {sql}", attach.replace("'stock.db", &folder));
-        }
-        self.query(&sql).await
-    }
-
     /// Runs statements as the administrator, and returns the cells of each row.
     pub(super) async fn query(&self, sql: &str) -> Vec<Vec<String>> {
         if self.is_sqlite() {
@@ -167,10 +157,10 @@ fn shell_function_for(host: &str, server: &SqlServer) -> String {
     format!("on_{host}() {{ {run} \"$1\" {options} \"${{@:2}}\"; }}\n")
 }
 
-/// The numbered steps of a restore.
-pub(super) fn restore_steps() -> Vec<String> {
+/// The numbered steps under this heading.
+pub(super) fn steps(heading: &str) -> Vec<String> {
     let manual = Document::read(MANUAL).text;
-    let (_, section) = manual.split_once("\n## Restore\n").unwrap();
+    let (_, section) = manual.split_once(&format!("# {heading}\n")).unwrap();
     let mut paragraphs = section.split("\n\n");
     let list = paragraphs.find(|text| text.starts_with("1. ")).unwrap();
     Vec::from_iter(list.replace("\n   ", " ").lines().map(str::to_owned))

@@ -1,0 +1,183 @@
+//! The backup and the binary log together bring back every table as it was before the damage.
+
+use testkit::{Row, SqlServer, eventually};
+
+use super::back_up_during_a_sale;
+use super::manual::{Operator, block};
+use crate::support::cluster::{self, Cluster, Kind};
+
+/// Each statement, and how it appears in the log.
+const DAMAGES: [(&str, &str); 2] = [
+    (
+        "DELETE FROM stock_holds",
+        "### DELETE FROM `stock`.`stock_holds`",
+    ),
+    (
+        "DROP TABLE product_stock_logs",
+        "DROP TABLE `product_stock_logs`",
+    ),
+];
+
+/// Takes the backup, and makes changes that spread over several files of the log. Returns the
+/// checksums.
+async fn back_up_and_sell_on(operator: &Operator) -> Vec<Vec<String>> {
+    back_up_during_a_sale(operator).await;
+    let item = format!("sku,product_id,stock\n🍵-{:x},7,5", rand::random::<u64>());
+    let import = format!("echo '{item}' | stock import - --apply");
+    operator.query("FLUSH BINARY LOGS").await;
+    operator.run(&import).await;
+    // A replay of this statement would fail.
+    let other_database = format!("CREATE DATABASE other_{:x}", rand::random::<u64>());
+    operator.query(&other_database).await;
+    operator.query("FLUSH BINARY LOGS").await;
+    operator.query(&checksum_statement(operator).await).await
+}
+
+async fn checksum_statement(operator: &Operator) -> String {
+    let tables = operator.query("SHOW TABLES").await.concat();
+    format!("CHECKSUM TABLE {}", tables.join(", "))
+}
+
+async fn assert_checksums(operator: &Operator, expected: &[Vec<String>]) {
+    let statement = checksum_statement(operator).await;
+    assert_eq!(operator.query(&statement).await, expected);
+}
+
+/// The names and sizes of the log's files, oldest first.
+async fn log_files(operator: &Operator) -> Vec<Vec<String>> {
+    operator.query("SHOW BINARY LOGS").await
+}
+
+/// The manual's command that copies the log of this server as it grows.
+fn copy_command(server: &SqlServer) -> String {
+    let address = format!("--host=127.0.0.1 --port={}", server.port());
+    block("--stop-never").replace("--host=db", &address)
+}
+
+/// Loads the backup and replays the log, with the values that the manual's commands show.
+async fn restore(operator: &Operator, last_file: &str, damage: Option<&str>) {
+    operator.run(&operator.restore).await;
+    let look = block("^-- CHANGE").replace("binlog.000009", last_file);
+    let shown = operator.run(&look.replace("| less", "| cat -v")).await;
+    let (position, log) = shown.split_once(";\n").unwrap();
+    let first_file = position.split('\'').nth(1).unwrap();
+    let start = position.rsplit('=').next().unwrap();
+    let stop = damage.map(|statement| {
+        let (above, _) = log.split_once(statement).expect(statement);
+        let mut positions = above.lines().filter_map(|line| line.strip_prefix("# at "));
+        format!("--stop-position={}", positions.next_back().unwrap())
+    });
+    let files = format!("{{{first_file}..{last_file}}}").replace("binlog.", "");
+    let replay = block("changes.sql")
+        .replace("=157", &format!("={start}"))
+        .replace("--stop-position=88012", &stop.unwrap_or_default())
+        .replace("{000007..000009}", &files);
+    operator.run(&replay).await;
+}
+
+async fn assert_damage_is_undone(operator: &Operator, server: &SqlServer) {
+    for (statement, in_the_log) in DAMAGES {
+        let checksums = back_up_and_sell_on(operator).await;
+        operator.query(statement).await;
+        let copy_once = copy_command(server).replace("--stop-never", "--to-last-log");
+        operator.run(&copy_once).await;
+        let last_file = &log_files(operator).await.pop().unwrap()[0];
+        // A second attempt finds the first one in the server's log.
+        for _ in 0..2 {
+            restore(operator, last_file, Some(in_the_log)).await;
+            assert_checksums(operator, &checksums).await;
+        }
+        operator.check().await;
+    }
+}
+
+async fn assert_replay_works(server: &SqlServer, new_server: &SqlServer) {
+    let operator = Operator::of_new(server).await;
+    assert_damage_is_undone(&operator, server).await;
+
+    let lose_server = async {
+        back_up_and_sell_on(&operator).await;
+        operator.run("stock logs prune --before 0s").await;
+        let checksums = operator.query(&checksum_statement(&operator).await).await;
+        let last = log_files(&operator).await.pop().unwrap();
+        let is_copied = format!("test $(wc -c < {}) -ge {}", last[0], last[1]);
+        eventually(async || operator.try_run(&is_copied).await.status.success()).await;
+        server.kill().await.unwrap();
+        (checksums, last[0].clone())
+    };
+    let copy = copy_command(server);
+    let (_, (checksums, last_file)) = tokio::join!(operator.try_run(&copy), lose_server);
+
+    Operator::of_new(new_server).await;
+    let operator = operator.moved_to(new_server);
+    restore(&operator, &last_file, None).await;
+    assert_checksums(&operator, &checksums).await;
+    operator.check().await;
+}
+
+/// The operator uses the server with this index, while the instances choose the first one.
+async fn assert_replay_reaches_every_server(cluster: &Cluster, index: usize) {
+    let server = &cluster.servers[index];
+    let mut operator = Operator::of(server);
+    operator.url = cluster.url();
+    assert_damage_is_undone(&operator, server).await;
+    let statement = checksum_statement(&operator).await;
+    let checksums = async |server: &SqlServer| -> Option<Vec<Row>> {
+        server.query("stock", &statement).await.ok()
+    };
+    let expected = Some(checksums(server).await.unwrap());
+    for other in &cluster.servers {
+        eventually(async || checksums(other).await == expected).await;
+    }
+}
+
+#[tokio::test]
+async fn the_binary_log_restores_every_table_on_mariadb_and_on_a_new_server() {
+    let builder = cluster::settings("stock/docs/deploying.md", "[mariadbd]");
+    let (server, new_server) = tokio::join!(builder.clone().start(), builder.start());
+    assert_replay_works(&server.unwrap(), &new_server.unwrap()).await;
+}
+
+mod pair {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_replay_on_the_primary_reaches_a_strict_replica() {
+        let pair = Cluster::start(Kind::Pair).await;
+        cluster::run(&pair.servers[1], "SET GLOBAL gtid_strict_mode = ON").await;
+        assert_replay_reaches_every_server(&pair, 0).await;
+    }
+}
+
+mod galera {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_node_that_took_no_orders_has_the_log_that_restores_the_cluster() {
+        let cluster = Cluster::start(Kind::Galera).await;
+        for node in &cluster.servers {
+            // Lets the operator read what another node has just committed.
+            cluster::run(node, "SET GLOBAL wsrep_sync_wait = 15").await;
+        }
+        assert_replay_reaches_every_server(&cluster, 1).await;
+    }
+}
+
+mod containers {
+    use super::*;
+
+    #[tokio::test]
+    #[ignore = "needs MySQL's mysqlbinlog first in PATH"]
+    async fn the_binary_log_restores_every_table_on_mysql_and_on_a_new_server() {
+        let builder = SqlServer::builder().own_defaults();
+        let (server, new_server) =
+            tokio::join!(builder.start_container(), builder.start_container());
+        assert_replay_works(&server.unwrap(), &new_server.unwrap()).await;
+    }
+
+    #[tokio::test]
+    #[ignore = "needs MySQL's mysqlbinlog first in PATH"]
+    async fn a_replay_on_the_primary_reaches_every_member_of_a_group() {
+        assert_replay_reaches_every_server(&Cluster::start(Kind::Group).await, 0).await;
+    }
+}

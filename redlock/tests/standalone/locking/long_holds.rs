@@ -148,10 +148,11 @@ async fn the_guides_scheduled_job_runs_once_a_day_on_timers_that_start_hours_apa
     let reports = Cell::new(0);
     let instance = async |number: u32| {
         sleep(5 * HOUR * number).await;
-        let redlock = process(&nodes, number.into());
         let mut timer = interval(24 * HOUR);
-        for _ in 0..4 {
+        for day in 0..4 {
             timer.tick().await;
+            // A new client for each run, because simulating an idle one for days takes long.
+            let redlock = process(&nodes, (4 * number + day).into());
             let report = async || reports.set(reports.get() + 1);
             nightly(&redlock, report).await.unwrap();
         }

@@ -89,7 +89,7 @@ async fn pay_once(shop: Shop, id: i64, card: String) -> anyhow::Result<Charge> {
     if order.state != "unpaid" {
         return Ok(Charge::Paid);
     }
-    // Only a definite decline changes the key, so a retry after an unknown outcome repeats it.
+    // The provider replays a key's decline, so only that changes the key. Other retries repeat it.
     let idempotency_key = match order.declines {
         0 => format!("order-{id}"),
         declines => format!("order-{id}-{declines}"),

@@ -3,7 +3,7 @@
 
 use sqlx::{SqlitePool, query, query_scalar};
 
-/// The provider's definite answer.
+/// The result that the provider has stored under a key. Any other outcome is an error.
 pub enum Charge {
     Paid,
     Declined,

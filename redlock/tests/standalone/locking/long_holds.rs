@@ -4,12 +4,13 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use redlock::{LossReason, Redlock, RunError, SimNetwork};
-use tokio::time::{interval, sleep, timeout};
+use tokio::time::{Instant, interval, sleep, timeout};
 
 use crate::support::recipes::scheduled_job::nightly;
 use crate::support::simulated::{LATENCY, cut_off, linked_process, process, three_nodes};
 use crate::support::{SECOND, millis};
 
+const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3600);
 /// Both rounds of the request are over after four latencies.
 const PHASES: std::ops::RangeInclusive<u32> = 0..=6;
@@ -142,19 +143,20 @@ async fn the_guides_scheduled_job_runs_once_in_the_night_after_it_has_hung() {
     assert!(is_reported, "{hung:?}");
 }
 
+/// The guide's advice for timers that count from each instance's start.
 #[tokio::test(start_paused = true)]
-async fn the_guides_scheduled_job_runs_once_a_day_on_timers_that_start_hours_apart() {
+async fn a_job_that_holds_for_its_whole_interval_runs_once_in_each_on_timers_that_are_apart() {
     let nodes = three_nodes();
-    let reports = Cell::new(0);
+    let (began, reports) = (Instant::now(), Cell::new(0));
     let instance = async |number: u32| {
-        sleep(5 * HOUR * number).await;
-        let mut timer = interval(24 * HOUR);
-        for day in 0..4 {
-            timer.tick().await;
-            // A new client for each run, because simulating an idle one for days takes long.
-            let redlock = process(&nodes, (4 * number + day).into());
-            let report = async || reports.set(reports.get() + 1);
-            nightly(&redlock, report).await.unwrap();
+        sleep(11 * MINUTE * number).await;
+        let redlock = process(&nodes, number.into());
+        let mut timer = interval(5 * MINUTE);
+        while timer.tick().await < began + 4 * HOUR {
+            let request = redlock.lock("report").wait(SECOND).hold_at_least(HOUR);
+            if request.await.is_ok() {
+                reports.set(reports.get() + 1);
+            }
         }
     };
     futures_util::future::join_all((0..5).map(instance)).await;

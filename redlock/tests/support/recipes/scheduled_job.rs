@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use redlock::{Redlock, RunError};
 
-/// Every instance calls this once a night.
+/// Every instance calls this at 03:00.
 pub(crate) async fn nightly(redlock: &Redlock, job: impl AsyncFnOnce()) -> Result<(), RunError> {
     let request = redlock
         .lock("report")
         .wait(Duration::from_secs(30))
-        .hold_at_least(Duration::from_secs(23 * 3600))
+        .hold_at_least(Duration::from_secs(600))
         .max_hold(Duration::from_secs(6 * 3600));
     match request.run(async |_lease| job().await).await {
         Err(error) if error.is_contended() => Ok(()), // another instance has the job

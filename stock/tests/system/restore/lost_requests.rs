@@ -225,7 +225,7 @@ impl<'a> Shop<'a> {
                 self.import(COUNT, "--create-only").await;
             } else if says("Resend payments") {
                 self.resend_order_requests().await;
-            } else if says("whose payment is pending") {
+            } else if says("is pending, set its cart under a new id") {
                 self.set_cart("8", "MUG").await;
             } else {
                 assert!(says("were counted"), "this step is not tested: {step}");

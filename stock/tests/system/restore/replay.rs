@@ -6,17 +6,8 @@ use super::back_up_during_a_sale;
 use super::manual::{Operator, block};
 use crate::support::cluster::{self, Cluster, Kind};
 
-/// Each statement, and how it appears in the log.
-const DAMAGES: [(&str, &str); 2] = [
-    (
-        "DELETE FROM stock_holds",
-        "### DELETE FROM `stock`.`stock_holds`",
-    ),
-    (
-        "DROP TABLE product_stock_logs",
-        "DROP TABLE `product_stock_logs`",
-    ),
-];
+/// The log shows these statements as they are written here.
+const DAMAGES: [&str; 2] = ["DELETE FROM stock_holds", "DROP TABLE `product_stock_logs`"];
 
 /// Takes the backup, and makes changes that spread over several files of the log. Returns the
 /// checksums.
@@ -76,7 +67,7 @@ async fn restore(operator: &Operator, last_file: &str, damage: Option<&str>) {
 }
 
 async fn assert_damage_is_undone(operator: &Operator, server: &SqlServer) {
-    for (statement, in_the_log) in DAMAGES {
+    for statement in DAMAGES {
         let checksums = back_up_and_sell_on(operator).await;
         operator.query(statement).await;
         let copy_once = copy_command(server).replace("--stop-never", "--to-last-log");
@@ -84,11 +75,20 @@ async fn assert_damage_is_undone(operator: &Operator, server: &SqlServer) {
         let last_file = &log_files(operator).await.pop().unwrap()[0];
         // A second attempt finds the first one in the server's log.
         for _ in 0..2 {
-            restore(operator, last_file, Some(in_the_log)).await;
+            restore(operator, last_file, Some(statement)).await;
             assert_checksums(operator, &checksums).await;
         }
         operator.check().await;
     }
+}
+
+/// Ends the file in the middle of an event, and then follows the manual's advice for that.
+async fn repair_a_torn_event(operator: &Operator, file: &str) {
+    let tear = format!("head -c 34 {file} | tail -c 30 >> {file}; mysqlbinlog {file}");
+    let error = String::from_utf8(operator.try_run(&tear).await.stderr).unwrap();
+    let (_, rest) = error.split_once("at offset ").expect(&error);
+    let (offset, _) = rest.split_once(':').unwrap();
+    operator.run(&format!("truncate -s {offset} {file}")).await;
 }
 
 async fn assert_replay_works(server: &SqlServer, new_server: &SqlServer) {
@@ -110,6 +110,7 @@ async fn assert_replay_works(server: &SqlServer, new_server: &SqlServer) {
 
     Operator::of_new(new_server).await;
     let operator = operator.moved_to(new_server);
+    repair_a_torn_event(&operator, &last_file).await;
     restore(&operator, &last_file, None).await;
     assert_checksums(&operator, &checksums).await;
     operator.check().await;
@@ -166,18 +167,25 @@ mod galera {
 mod containers {
     use super::*;
 
+    /// The setting that the manual gives for MySQL.
+    const SHOW_STATEMENTS: &str = "SET GLOBAL binlog_rows_query_log_events = ON";
+
     #[tokio::test]
     #[ignore = "needs MySQL's mysqlbinlog first in PATH"]
     async fn the_binary_log_restores_every_table_on_mysql_and_on_a_new_server() {
         let builder = SqlServer::builder().own_defaults();
         let (server, new_server) =
             tokio::join!(builder.start_container(), builder.start_container());
-        assert_replay_works(&server.unwrap(), &new_server.unwrap()).await;
+        let server = server.unwrap();
+        cluster::run(&server, SHOW_STATEMENTS).await;
+        assert_replay_works(&server, &new_server.unwrap()).await;
     }
 
     #[tokio::test]
     #[ignore = "needs MySQL's mysqlbinlog first in PATH"]
     async fn a_replay_on_the_primary_reaches_every_member_of_a_group() {
-        assert_replay_reaches_every_server(&Cluster::start(Kind::Group).await, 0).await;
+        let group = Cluster::start(Kind::Group).await;
+        cluster::run(&group.servers[0], SHOW_STATEMENTS).await;
+        assert_replay_reaches_every_server(&group, 0).await;
     }
 }

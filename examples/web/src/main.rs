@@ -89,7 +89,7 @@ async fn pay_once(shop: Shop, id: i64, card: String) -> anyhow::Result<Charge> {
     if order.state != "unpaid" {
         return Ok(Charge::Paid);
     }
-    // The provider replays a key's decline, so only that changes the key. Other retries repeat it.
+    // The provider replays a decline, so use a new key after one. All other retries keep their key.
     let idempotency_key = match order.declines {
         0 => format!("order-{id}"),
         declines => format!("order-{id}-{declines}"),
@@ -137,7 +137,7 @@ async fn open_database(file: &str) -> sqlx::Result<SqlitePool> {
     SqlitePool::connect_with(options).await
 }
 
-/// A payment with an unknown outcome. A retry cannot pay twice while the provider remembers the
+/// An error that the client should retry. That cannot pay twice while the provider remembers the
 /// key.
 struct ApiError(anyhow::Error);
 

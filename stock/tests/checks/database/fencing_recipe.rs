@@ -62,6 +62,7 @@ impl Orders {
         let Some(replica) = &mut self.replica else {
             return;
         };
+        // One number for both columns, because the state is at most 3.
         let row = format!(
             "SELECT 4 * fence + state FROM orders WHERE id = {}",
             self.id

@@ -1,6 +1,5 @@
 //! Orders are paid and shipped after the backup, and no binary log has them. While the operator
-//! follows the manual, a payment
-//! provider repeats its notifications, and a buyer wants every item.
+//! follows the manual, a payment provider repeats its notifications, and a buyer wants every item.
 
 use std::collections::BTreeMap;
 

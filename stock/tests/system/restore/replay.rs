@@ -1,9 +1,10 @@
 //! The backup and the binary log together bring back every table as it was before the damage.
 
+use testkit::documents::Document;
 use testkit::{Row, SqlServer, eventually};
 
 use super::back_up_during_a_sale;
-use super::manual::{Operator, block};
+use super::manual::{MANUAL, Operator, block};
 use crate::support::cluster::{self, Cluster, Kind};
 
 /// The log shows these statements as they are written here.
@@ -73,7 +74,7 @@ async fn assert_damage_is_undone(operator: &Operator, server: &SqlServer) {
         let copy_once = copy_command(server).replace("--stop-never", "--to-last-log");
         operator.run(&copy_once).await;
         let last_file = &log_files(operator).await.pop().unwrap()[0];
-        // A second attempt finds the first one in the server's log.
+        // The operator may start again, on a server that has already applied these changes.
         for _ in 0..2 {
             restore(operator, last_file, Some(statement)).await;
             assert_checksums(operator, &checksums).await;
@@ -88,7 +89,10 @@ async fn repair_a_torn_event(operator: &Operator, file: &str) {
     let error = String::from_utf8(operator.try_run(&tear).await.stderr).unwrap();
     let (_, rest) = error.split_once("at offset ").expect(&error);
     let (offset, _) = rest.split_once(':').unwrap();
-    operator.run(&format!("truncate -s {offset} {file}")).await;
+    let advice = "`truncate` it at the offset in the error";
+    if Document::read(MANUAL).text.contains(advice) {
+        operator.run(&format!("truncate -s {offset} {file}")).await;
+    }
 }
 
 async fn assert_replay_works(server: &SqlServer, new_server: &SqlServer) {

@@ -4,8 +4,8 @@
 //! inventory. The first pass, `survey`, finds what no single row can show: invalid rows further
 //! down, repeated rows (`repeats`, `subtotals`), `incomplete` records, similar SKUs (`lookalikes`)
 //! and records that are absent from the file. The second pass, [`Import`], builds a `plan` for each
-//! row and adds `warnings`, and then `writer` applies the plans. Absent records are handled last.
-//! In a `delivery`, each plan adds its units.
+//! row and adds `warnings`, and then `writer` applies the plans. Later batches disregard these
+//! `own_changes`. Absent records are handled last. In a `delivery`, each plan adds its units.
 
 mod batches;
 mod claims;
@@ -13,6 +13,7 @@ mod damaged_skus;
 mod delivery;
 mod incomplete;
 mod lookalikes;
+mod own_changes;
 mod plan;
 mod repeats;
 mod subtotals;
@@ -30,7 +31,7 @@ use self::batches::{BatchReader, ResolvedRow};
 use self::delivery::BookedUnits;
 pub(crate) use self::plan::RowOutcome;
 use self::repeats::{RowRelation, contradiction_problem, unsummable_problem};
-use self::subtotals::SUBTOTAL_ERROR;
+use self::subtotals::{SUBTOTAL_ERROR, subtotal_problem};
 pub(crate) use self::survey::FirstPassFindings;
 use super::error::{RowProblem, WarningTopic};
 use super::read::columns::ColumnRole;
@@ -76,11 +77,16 @@ impl<'a> Import<'a> {
             (Absent::Zero, None) => &survey.stock.absent,
             _ => &[],
         };
+        let mut batches = BatchReader::new(inventory, file)?;
+        batches
+            .rows
+            .totals_word_mut()
+            .clone_from(&survey.totals_word);
         Ok(Self {
             inventory,
             file,
             survey,
-            batches: BatchReader::new(inventory, file)?,
+            batches,
             absent: absent.chunks(MAX_CHANGES),
             last_line: survey.from_line.saturating_sub(1),
         })
@@ -105,10 +111,13 @@ impl<'a> Import<'a> {
 
     /// Applies the planned changes, and marks the rows that the database rejects as refused. If
     /// this fails, some of the changes may already have been applied.
-    pub(crate) async fn apply(&self, report: &mut BatchReport) -> anyhow::Result<()> {
+    pub(crate) async fn apply(&mut self, report: &mut BatchReport) -> anyhow::Result<()> {
         let shortages =
             writer::apply_outcomes(self.inventory, self.file, &mut report.outcomes).await?;
         report.warnings.extend(shortages);
+        for plan in report.outcomes.iter().filter_map(RowOutcome::plan) {
+            plan.record_in(&mut self.batches.own_changes);
+        }
         Ok(())
     }
 
@@ -176,12 +185,12 @@ impl<'a> Import<'a> {
             Some(&RowRelation::Unsummable { line }) => {
                 Err(unsummable_problem(&resolved.row, line, columns))
             }
-            Some(RowRelation::Subtotal) => {
-                let role = resolved.row.name.identifying_role();
-                Err(resolved
-                    .row
-                    .problem_in_column(columns, role, SUBTOTAL_ERROR))
-            }
+            Some(&RowRelation::Subtotal { label }) => Err(subtotal_problem(
+                &resolved.row,
+                Some(label),
+                columns,
+                SUBTOTAL_ERROR,
+            )),
             Some(RowRelation::Total(units)) => units.overwrite_units_of(&mut resolved.row, columns),
             None => Ok(()),
         };
@@ -209,10 +218,8 @@ impl<'a> Import<'a> {
     /// Warns about a row that is counted although it may be a subtotal.
     fn doubtful_row_warning(&self, entry: &RowEntry<ResolvedRow>) -> Option<RowProblem> {
         let (row, columns) = (&entry.valid_row()?.row, self.file.columns());
-        let is_doubtful = self.survey.repeats.doubtful.contains(&entry.line);
-        is_doubtful.then(|| {
-            row.problem_in_column(columns, row.name.identifying_role(), TOTALS_ROW_WARNING)
-        })
+        let label = *self.survey.repeats.doubtful.get(&entry.line)?;
+        Some(subtotal_problem(row, label, columns, TOTALS_ROW_WARNING))
     }
 
     /// Warns about a row that is treated as a duplicate but may list additional units, for example

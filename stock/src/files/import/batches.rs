@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use super::damaged_skus::may_be_damaged_copy;
+use super::own_changes::OwnChanges;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::Sku;
@@ -24,7 +25,7 @@ pub(super) struct ResolvedRow {
     pub(super) row: Row,
     /// `None` if the SKU is new and the row has no variant id, so the inventory will assign one.
     pub(super) variant_id: Option<Id>,
-    /// The SKU of the row, if no variant has it yet.
+    /// The SKU of the row, if no variant had it before the import.
     pub(super) new_sku: Option<Sku>,
     pub(super) record: Option<StockRecord>,
     /// The product of one of the variant's records, if it differs from the row's. Only looked up
@@ -59,8 +60,9 @@ pub(super) struct RowTarget {
 pub(super) struct BatchReader<'a> {
     inventory: &'a Inventory,
     file: &'a StockFile,
-    size: usize,
+    pub(super) size: usize,
     pub(super) rows: RowReader<'a>,
+    pub(super) own_changes: OwnChanges,
 }
 
 impl<'a> BatchReader<'a> {
@@ -70,6 +72,7 @@ impl<'a> BatchReader<'a> {
             file,
             size: batch_size(inventory.instance().store().url(), file.rows),
             rows: RowReader::new(file)?,
+            own_changes: OwnChanges::default(),
         })
     }
 
@@ -86,7 +89,7 @@ impl<'a> BatchReader<'a> {
             return Ok(None);
         }
         let names: Vec<_> = entries.iter().flat_map(RowEntry::name_or_guesses).collect();
-        let mut known = StoredBatchData::read(self.inventory, &names).await?;
+        let mut known = StoredBatchData::read(self.inventory, &names, &self.own_changes).await?;
         known
             .read_products(self.inventory, self.file, &entries)
             .await?;
@@ -133,8 +136,9 @@ fn batch_size(database: &DatabaseUrl, rows: usize) -> usize {
 }
 
 /// The variants, SKUs, records and products that the inventory holds for one batch of rows.
-#[derive(Default)]
-struct StoredBatchData {
+struct StoredBatchData<'a> {
+    /// What earlier batches have changed. A row is judged as if they had not.
+    own: &'a OwnChanges,
     variants: HashMap<Sku, Id>,
     /// The current SKUs of the variants to which a row would assign a new one.
     skus: HashMap<Id, Sku>,
@@ -143,18 +147,30 @@ struct StoredBatchData {
     products: HashMap<Id, Vec<Id>>,
 }
 
-impl StoredBatchData {
-    async fn read(inventory: &Inventory, names: &[&RecordName]) -> Result<Self, Error> {
+impl<'a> StoredBatchData<'a> {
+    async fn read(
+        inventory: &Inventory,
+        names: &[&RecordName],
+        own: &'a OwnChanges,
+    ) -> Result<Self, Error> {
         let skus: Vec<_> = names.iter().filter_map(|name| name.sku.clone()).collect();
         let mut known = Self {
+            own,
             variants: inventory.variants_of(&skus).await?,
-            ..Self::default()
+            skus: HashMap::new(),
+            records: HashMap::new(),
+            products: HashMap::new(),
         };
         let naming = names.iter().filter(|name| known.new_sku(name).is_some());
-        let named: Vec<_> = naming.filter_map(|name| name.variant_id).collect();
+        let named = naming.filter_map(|name| name.variant_id);
+        let named: Vec<_> = named
+            .filter(|id| !own.named_variants.contains(id))
+            .collect();
         known.skus = inventory.skus_of(&named).await?;
         let keys = names.iter().filter_map(|name| known.keys(name).next());
-        let keys: Vec<_> = keys.collect();
+        let keys: Vec<_> = keys
+            .filter(|key| !own.created_records.contains(key))
+            .collect();
         known.records = inventory.stored_records(&keys).await?;
         Ok(known)
     }
@@ -176,20 +192,23 @@ impl StoredBatchData {
         for record in inventory.records_of_variants(&variant_ids).await? {
             let products = self.products.entry(record.key.variant_id).or_default();
             products.push(record.product_id);
+            products.extend(self.own.former_products.get(&record.key.variant_id));
         }
         Ok(())
     }
 
-    fn new_sku<'a>(&self, name: &'a RecordName) -> Option<&'a Sku> {
+    fn new_sku<'n>(&self, name: &'n RecordName) -> Option<&'n Sku> {
+        let is_own = |variant_id| self.own.named_variants.contains(variant_id);
         let sku = name.sku.as_ref();
-        sku.filter(|sku| !self.variants.contains_key(*sku))
+        sku.filter(|sku| self.variants.get(*sku).is_none_or(is_own))
     }
 
     /// Returns the record key for the row's SKU, followed by the key for its variant id if that is
     /// a different variant.
     fn keys(&self, name: &RecordName) -> impl Iterator<Item = StockKey> + use<> {
         let bound = name.sku.as_ref().and_then(|sku| self.variants.get(sku));
-        let bound = bound.copied();
+        let is_id_decisive = name.variant_id.is_some() && self.new_sku(name).is_some();
+        let bound = bound.copied().filter(|_| !is_id_decisive);
         let other = name.variant_id.filter(|named| Some(*named) != bound);
         let warehouse_id = name.warehouse_id;
         let variants = bound.into_iter().chain(other);

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::batches::ResolvedRow;
+use super::own_changes::OwnChanges;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::plural::count_of;
 use crate::domain::record::StockRecord;
@@ -87,6 +88,16 @@ impl Regrouping {
 impl RowPlan {
     pub(crate) fn creates_record(&self) -> bool {
         self.record.is_none() && self.row.has_quantity_or_expected()
+    }
+
+    /// Records what the plan has changed, once it is applied.
+    pub(super) fn record_in(&self, own: &mut OwnChanges) {
+        let created = self.key.filter(|_| self.creates_record());
+        own.created_records.extend(created);
+        let named = self.key.filter(|_| self.assigns_sku);
+        own.named_variants.extend(named.map(|key| key.variant_id));
+        let moved = self.regroups.map(|moved| (moved.variant_id, moved.from));
+        own.former_products.extend(moved);
     }
 
     /// The record whose stock is reset, if there is one.

@@ -7,13 +7,14 @@ use std::ops::Add;
 
 use super::batches::ResolvedRow;
 use super::claims::{LineClaim, LineClaims};
-use super::subtotals::{Part, PartKind, RecordParts};
+use super::subtotals::{Part, SubtotalFinder};
 use crate::domain::operation::Quantity;
 use crate::domain::sku::Sku;
 use crate::files::error::RowProblem;
 use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
 use crate::files::read::rows::{HeldBackUnits, Row};
+use crate::files::read::sums::Label;
 
 /// How a row relates to other rows about the same record, variant or SKU.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,8 +25,8 @@ pub(super) enum RowRelation {
     Similar { first: u64 },
     /// The row represents all rows for its record, and these are their summed units.
     Total(RowUnits),
-    /// The row is the sum of other rows for its record.
-    Subtotal,
+    /// The row is the sum of other rows for its record, as this `label` shows.
+    Subtotal { label: Label },
     /// The row in this `line` has a negative number whose size is unknown.
     Unsummable { line: u64 },
     /// The row in the `other` line has another value in the column with this role.
@@ -36,8 +37,9 @@ pub(super) enum RowRelation {
 #[derive(Debug, Default)]
 pub(super) struct Repeats {
     pub(super) relations: HashMap<u64, RowRelation>,
-    /// The rows that are counted although they may be subtotals.
-    pub(super) doubtful: HashSet<u64>,
+    /// The rows that are counted although they may be subtotals, each with its label if it has
+    /// one.
+    pub(super) doubtful: HashMap<u64, Option<Label>>,
     /// The units held back by a row, and by all other rows that it represents.
     pub(super) held_back: HashMap<u64, Vec<HeldBackUnits>>,
 }
@@ -47,21 +49,15 @@ impl Repeats {
     fn set_subtotals_aside(
         &mut self,
         parts: &[LineClaim<Part>],
-        file_has_subtotals: bool,
+        finder: &SubtotalFinder,
     ) -> Vec<LineClaim<Part>> {
-        let record = RecordParts::new(parts);
-        let mut counted = Vec::new();
-        for part in parts {
-            let kind = record.kind_of(&part.detail, file_has_subtotals);
-            if kind == PartKind::Subtotal {
-                self.relations.insert(part.line, RowRelation::Subtotal);
-            } else {
-                counted.push(*part);
-            }
-            if kind == PartKind::Doubtful {
-                self.doubtful.insert(part.line);
-            }
+        let subtotals = finder.subtotals(parts);
+        let mut counted = parts.to_vec();
+        counted.retain(|part| !subtotals.contains_key(&part.line));
+        for (line, label) in subtotals {
+            self.relations.insert(line, RowRelation::Subtotal { label });
         }
+        self.doubtful.extend(finder.doubtful_rows(&counted));
         counted
     }
 
@@ -156,6 +152,7 @@ pub(super) struct RepeatFinder {
     records: LineClaims<u64>,
     /// Empty unless the rows are added up.
     parts: LineClaims<Part>,
+    subtotals: SubtotalFinder,
     /// By line number, for the rows that hold back any units.
     held_back: HashMap<u64, Vec<HeldBackUnits>>,
     variants_of_new_skus: LineClaims,
@@ -190,9 +187,10 @@ impl RepeatFinder {
             self.held_back.insert(row.line, row.held_back.clone());
         }
         if file.options.sums_repeated_rows() {
-            let (units, hints) = (row.signed, row.subtotal_hints);
+            let (units, empty_cells) = (row.signed, row.subtotal_hints.empty_cells);
             self.parts
-                .add(row.line, record, names, Part { units, hints });
+                .add(row.line, record, names, Part { units, empty_cells });
+            self.subtotals.add_labels(row);
         } else {
             let values = (row.quantity, row.expected, names);
             self.records.add(row.line, record, values, cells_hash);
@@ -241,12 +239,11 @@ impl RepeatFinder {
                 .extend(find_contradictions(claims, ColumnRole::Quantity));
             repeats.move_held_back_units_to_first_row(claims);
         }
-        let has_subtotals = self
-            .parts
-            .by_subject()
-            .any(|parts| RecordParts::new(parts).have_subtotal());
+        for parts in self.parts.by_subject() {
+            self.subtotals.count_votes(parts);
+        }
         for parts in self.parts.by_subject().filter(|parts| parts.len() > 1) {
-            let counted = repeats.set_subtotals_aside(parts, has_subtotals);
+            let counted = repeats.set_subtotals_aside(parts, &self.subtotals);
             repeats.add_up(&counted, columns);
         }
         let relations = &mut repeats.relations;

@@ -1,90 +1,176 @@
 //! Finds the subtotals among the rows of one record, wherever they stand.
 //!
 //! A sum alone shows nothing, because a shelf can hold as much as all others together. Neither does
-//! a label, which may be a supplier's name. A row with both shows that the file has subtotals. All
-//! its labelled rows then count as such, even where a recount has changed the sum.
+//! a label, which may be a supplier's name, nor one record with both. A label marks subtotals if it
+//! comes with the sum in at least half of the records that have it. All its rows then count as
+//! subtotals, even where a recount has changed the sum.
+
+use std::collections::{HashMap, HashSet};
 
 use super::claims::LineClaim;
-use crate::files::read::rows::SignedUnits;
-use crate::files::read::sums::SubtotalHints;
+use crate::files::error::RowProblem;
+use crate::files::read::columns::Columns;
+use crate::files::read::rows::{Row, SignedUnits};
+use crate::files::read::sums::Label;
 
-pub(super) const SUBTOTAL_ERROR: &str = "the row has a label like `Total`, and looks like a totals \
-    row for this item; delete it, or skip it with --skip-invalid. If the label is really a name, \
-    put an apostrophe before it";
+pub(super) const SUBTOTAL_ERROR: &str = "the row looks like a totals row for this item; if so, \
+    delete all such rows, or skip them with --skip-invalid";
+
+const NAME_ADVICE: &str = "If this value is really a name, put an apostrophe before it";
 
 /// What one row contributes to the sum of its record.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Part {
     /// `None` if a negative number cannot be read exactly.
     pub(super) units: Option<SignedUnits>,
-    pub(super) hints: SubtotalHints,
+    pub(super) empty_cells: usize,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum PartKind {
-    Counted,
-    /// The row is counted, with a warning.
-    Doubtful,
-    Subtotal,
+type PartClaim = LineClaim<Part>;
+
+/// The labels of a file whose rows are added up.
+#[derive(Debug, Default)]
+pub(super) struct SubtotalFinder {
+    /// By line number, for the rows that have any.
+    labels: HashMap<u64, Vec<Label>>,
+    /// For each label, the records in which it comes with the sum, less those in which it does
+    /// not.
+    votes: HashMap<Label, i64>,
 }
 
-/// The rows of one record, added up.
-pub(super) struct RecordParts<'a> {
-    parts: &'a [LineClaim<Part>],
-    /// The hints that all rows share, and that therefore show nothing.
-    fewest: SubtotalHints,
-    units: i128,
-}
+impl SubtotalFinder {
+    pub(super) fn add_labels(&mut self, row: &Row) {
+        for (label, _) in &row.subtotal_hints.labels {
+            self.labels.entry(row.line).or_default().push(*label);
+        }
+    }
 
-impl<'a> RecordParts<'a> {
-    pub(super) fn new(parts: &'a [LineClaim<Part>]) -> Self {
-        let hints = || parts.iter().map(|part| part.detail.hints);
-        let fewest = SubtotalHints {
-            labels: hints().map(|hints| hints.labels).min().unwrap_or(0),
-            empty_cells: hints().map(|hints| hints.empty_cells).min().unwrap_or(0),
+    /// Lets one record vote on the labels of its labelled rows.
+    pub(super) fn count_votes(&mut self, parts: &[PartClaim]) {
+        let labelled = self.labelled_rows(parts);
+        let shared = self.shared_labels(parts);
+        let labels = labelled.iter().flat_map(|part| self.labels_of(part));
+        let labels: HashSet<_> = labels
+            .filter(|label| !shared.contains(label))
+            .copied()
+            .collect();
+        let rest = sum(parts) - sum(&labelled);
+        let has_sum = are_subtotals(&labelled, parts)
+            || rest != 0 && labelled.iter().any(|part| units_of(part) == rest);
+        for label in labels {
+            // The other rows may have a label too, which is a name.
+            let mut rows = labelled.clone();
+            rows.retain(|part| self.labels_of(part).contains(&label));
+            let vote = if has_sum || are_subtotals(&rows, parts) {
+                1
+            } else {
+                -1
+            };
+            *self.votes.entry(label).or_default() += vote;
+        }
+    }
+
+    /// The subtotals of one record, by line number, each with its label. At least one of the
+    /// record's rows is no subtotal. All records must have voted.
+    pub(super) fn subtotals(&self, parts: &[PartClaim]) -> HashMap<u64, Label> {
+        let shared = self.shared_labels(parts);
+        let marks_subtotals = |label: &&Label| {
+            !shared.contains(label) && self.votes.get(label).is_some_and(|votes| *votes >= 0)
         };
-        let units = parts.iter().map(|part| part.detail.signed_units()).sum();
-        Self {
-            parts,
-            fewest,
-            units,
+        let with_label = |part: &PartClaim| {
+            Some((
+                part.line,
+                *self.labels_of(part).iter().find(marks_subtotals)?,
+            ))
+        };
+        let mut subtotals = HashMap::from_iter(parts.iter().filter_map(with_label));
+        if subtotals.len() == parts.len() {
+            subtotals.clear();
         }
+        subtotals
     }
 
-    /// Whether a labelled row has the sum of the unlabelled ones, or all labelled rows together do.
-    pub(super) fn have_subtotal(&self) -> bool {
-        let parts = self.parts.iter().map(|part| &part.detail);
-        let mut labelled = parts
-            .filter(|part| self.is_labelled(part))
-            .map(Part::signed_units);
-        let together: i128 = labelled.clone().sum();
-        let rest = self.units - together;
-        rest != 0 && (together == rest || labelled.any(|units| units == rest))
-    }
-
-    /// At least one of a record's rows is no subtotal.
-    pub(super) fn kind_of(&self, part: &Part, file_has_subtotals: bool) -> PartKind {
-        let is_unlabelled_sum = part.hints.empty_cells > self.fewest.empty_cells
-            && 2 * part.signed_units() == self.units;
-        if self.is_labelled(part) && file_has_subtotals {
-            PartKind::Subtotal
-        } else if (self.is_labelled(part) || is_unlabelled_sum) && part.signed_units() != 0 {
-            PartKind::Doubtful
-        } else {
-            PartKind::Counted
+    /// The counted rows of one record that may be subtotals too, by line number, each with its
+    /// label if it has one.
+    pub(super) fn doubtful_rows(&self, parts: &[PartClaim]) -> Vec<(u64, Option<Label>)> {
+        let mut sparse = rows_above_minimum(parts, |part| part.detail.empty_cells);
+        if !are_subtotals(&sparse, parts) {
+            // Some of these rows are shelves without a name, but one may still be the total.
+            let all = sum(parts);
+            sparse.retain(|part| 2 * units_of(part) == all);
         }
+        let shared = self.shared_labels(parts);
+        let with_label = |part: &PartClaim| {
+            let mut labels = self.labels_of(part).iter().copied();
+            (part.line, labels.find(|label| !shared.contains(label)))
+        };
+        let doubtful = [sparse, self.labelled_rows(parts)].concat();
+        let with_units = doubtful.iter().filter(|part| units_of(part) != 0);
+        with_units.map(with_label).collect()
     }
 
-    fn is_labelled(&self, part: &Part) -> bool {
-        part.hints.labels > self.fewest.labels
+    fn labelled_rows(&self, parts: &[PartClaim]) -> Vec<PartClaim> {
+        rows_above_minimum(parts, |part| self.labels_of(part).len())
+    }
+
+    /// The labels that all rows have, and that therefore show nothing.
+    fn shared_labels(&self, parts: &[PartClaim]) -> Vec<Label> {
+        let mut shared = self.labels_of(&parts[0]).to_vec();
+        shared.retain(|label| {
+            parts
+                .iter()
+                .all(|part| self.labels_of(part).contains(label))
+        });
+        shared
+    }
+
+    fn labels_of(&self, part: &PartClaim) -> &[Label] {
+        self.labels.get(&part.line).map_or(&[], Vec::as_slice)
     }
 }
 
-impl Part {
-    fn signed_units(&self) -> i128 {
-        let units = self
-            .units
-            .and_then(|units| units.quantity.or(units.expected));
-        units.map_or(0, i128::from)
+/// Makes a message about a row that looks like a subtotal. It shows the cell with the `label`, or
+/// else the row's SKU or id.
+pub(super) fn subtotal_problem(
+    row: &Row,
+    label: Option<Label>,
+    columns: &Columns,
+    cause: &str,
+) -> RowProblem {
+    let mut labels = row.subtotal_hints.labels.iter();
+    match labels.find(|(own, _)| Some(*own) == label) {
+        Some((label, cell)) => {
+            let cause = format_args!("{cause}. {NAME_ADVICE}");
+            columns.cell_problem(row.line, Some(label.position), cell, cause)
+        }
+        None => row.problem_in_column(columns, row.name.identifying_role(), cause),
     }
+}
+
+/// The rows that have more of some hint than the row with the fewest.
+fn rows_above_minimum(parts: &[PartClaim], count: impl Fn(&PartClaim) -> usize) -> Vec<PartClaim> {
+    let fewest = parts.iter().map(&count).min().unwrap_or(0);
+    let above = parts.iter().filter(|part| count(part) > fewest);
+    above.copied().collect()
+}
+
+/// Whether these n `rows` together have 1 to n times the sum of the record's other rows. Each level
+/// of a pivot table repeats that sum once.
+fn are_subtotals(rows: &[PartClaim], record: &[PartClaim]) -> bool {
+    let together = sum(rows);
+    let rest = sum(record) - together;
+    rest != 0
+        && (1..)
+            .take(rows.len())
+            .any(|levels| together == levels * rest)
+}
+
+fn sum(parts: &[PartClaim]) -> i128 {
+    parts.iter().map(units_of).sum()
+}
+
+fn units_of(part: &PartClaim) -> i128 {
+    let units = part.detail.units;
+    let units = units.and_then(|units| units.quantity.or(units.expected));
+    units.map_or(0, i128::from)
 }

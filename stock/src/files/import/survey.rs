@@ -19,6 +19,7 @@ pub(crate) struct FirstPassFindings {
     pub(super) repeats: Repeats,
     pub(super) lookalikes: HashMap<u64, String>,
     pub(super) incomplete: IncompleteRecords,
+    pub(super) totals_word: Option<String>,
     pub(crate) stock: StockBeforeImport,
     /// Whether a row in `from_line` or later is invalid.
     pub(crate) has_invalid_rows: bool,
@@ -83,9 +84,10 @@ impl FirstPassFindings {
                 relation,
                 RowRelation::Contradiction { .. }
                     | RowRelation::Unsummable { .. }
-                    | RowRelation::Subtotal
+                    | RowRelation::Subtotal { .. }
             )
         };
+        let totals_word = batches.rows.totals_word_mut().take();
         let seen = batches.rows.seen;
         let mut lookalikes = new_skus.into_lookalikes();
         // A delivery does not list the stock of a warehouse, so no record is absent from it.
@@ -98,6 +100,7 @@ impl FirstPassFindings {
             has_invalid_rows: has_invalid_rows || repeats.relations.values().any(is_invalid),
             repeats,
             incomplete,
+            totals_word,
             stock: StockBeforeImport::read(inventory, named, listed, &mut lookalikes).await?,
             lookalikes: lookalikes.similar_skus,
             warehouses: seen.warehouses,

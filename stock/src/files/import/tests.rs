@@ -1,6 +1,8 @@
-//! The order of a record's rows changes neither its stock nor the kinds of its messages.
+//! What happens to a row depends neither on the order of its record's rows, nor on where a batch
+//! ends.
 
 use std::collections::BTreeSet;
+use std::mem::discriminant;
 
 use clap::Parser;
 use rand::RngExt as _;
@@ -63,28 +65,51 @@ async fn inventory_with_open_order(folder: &tempfile::TempDir) -> Inventory {
     inventory
 }
 
-/// Applies the valid rows. `records` has the rows of each variant.
-async fn import(records: &[Vec<String>], flag: &str) -> Vec<Effect> {
-    let rows = records.concat().join("\n");
-    let text = format!("variant_id,shelf,On hand,Unavailable,Committed\n{rows}\n");
+/// Applies the valid rows in batches of this size, and checks that each row gets the verdict of the
+/// dry run. Returns all messages.
+async fn apply_like_dry_run(
+    inventory: &Inventory,
+    text: &str,
+    flag: &str,
+    batch_size: usize,
+) -> Vec<RowProblem> {
     let source = RereadableFile::copy_to_temp_file(text.as_bytes(), None).unwrap();
     let file = StockFile::new(source, &Flags::parse_from(["import", flag]).options).unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let inventory = inventory_with_open_order(&folder).await;
-    let survey = FirstPassFindings::run(&inventory, &file, 1, || ())
+    let survey = FirstPassFindings::run(inventory, &file, 1, || ())
         .await
         .unwrap();
-    let mut import = Import::new(&inventory, &file, &survey).unwrap();
-    let mut problems = Vec::new();
+    let mut dry_run = Import::new(inventory, &file, &survey).unwrap();
+    dry_run.batches.size = file.rows;
+    let planned = dry_run.plan_next_batch().await.unwrap().unwrap().outcomes;
+    let mut import = Import::new(inventory, &file, &survey).unwrap();
+    import.batches.size = batch_size;
+    let (mut outcomes, mut problems) = (Vec::new(), Vec::new());
     while let Some(mut report) = import.plan_next_batch().await.unwrap() {
         import.apply(&mut report).await.unwrap();
+        outcomes.extend(report.outcomes);
         problems.extend(report.warnings);
-        for outcome in report.outcomes {
-            if let RowOutcome::Invalid(problem) | RowOutcome::Refused(problem) = outcome {
-                problems.push(problem);
-            }
+    }
+    assert_eq!(outcomes.len(), planned.len());
+    for (outcome, planned) in outcomes.into_iter().zip(planned) {
+        assert!(
+            discriminant(&outcome) == discriminant(&planned),
+            "{flag}, batches of {batch_size}: {outcome:?}, but the dry run has {planned:?}"
+        );
+        if let RowOutcome::Invalid(problem) | RowOutcome::Refused(problem) = outcome {
+            problems.push(problem);
         }
     }
+    problems
+}
+
+/// Applies the valid rows, in batches of a random size. `records` has the rows of each variant.
+async fn import(records: &[Vec<String>], flag: &str, rng: &mut StdRng) -> Vec<Effect> {
+    let rows = records.concat().join("\n");
+    let text = format!("variant_id,shelf,On hand,Unavailable,Committed\n{rows}\n");
+    let folder = tempfile::tempdir().unwrap();
+    let inventory = inventory_with_open_order(&folder).await;
+    let batch_size = 1 << rng.random_range(0..=10);
+    let problems = apply_like_dry_run(&inventory, &text, flag, batch_size).await;
     let keys = Vec::from_iter((0..RECORDS).map(|variant| StockKey::new(variant, 0).unwrap()));
     let stored = inventory.stored_records(&keys).await.unwrap();
     let mut lines = 2..2;
@@ -110,7 +135,8 @@ async fn shuffling_the_rows_of_each_record_changes_neither_the_stock_nor_the_kin
         let records = Vec::from_iter((0..RECORDS).map(|variant| random_rows(variant, &mut rng)));
         let mut shuffled = records.clone();
         shuffled.iter_mut().for_each(|rows| rows.shuffle(&mut rng));
-        let (first, second) = (import(&records, flag).await, import(&shuffled, flag).await);
+        let first = import(&records, flag, &mut rng).await;
+        let second = import(&shuffled, flag, &mut rng).await;
         for (index, (first, second)) in first.iter().zip(&second).enumerate() {
             assert_eq!(
                 first, second,
@@ -125,5 +151,25 @@ async fn shuffling_the_rows_of_each_record_changes_neither_the_stock_nor_the_kin
                 .filter(is_changed)
                 .any(|effect| !effect.messages.is_empty())
         );
+    }
+}
+
+#[tokio::test]
+async fn a_row_keeps_its_verdict_after_an_earlier_batch_has_changed_its_item() {
+    let folder = tempfile::tempdir().unwrap();
+    let inventory = inventory_with_open_order(&folder).await;
+    for text in [
+        "sku,shelf,On hand,Committed\nMUG,A,10,0\nMUG,B,20,2\n",
+        "variant_id,warehouse,qty\n1,0,5\n1,1,5\n",
+        "sku,variant_id,warehouse,qty\nCAP,1,0,5\nCAP,1,1,5\n",
+    ] {
+        apply_like_dry_run(&inventory, text, "--repeats=agree", 1).await;
+    }
+    for rows in [
+        "CAP,,0,7,5\nCAP,,1,7,5",
+        "PEN,3,0,,5\nINK,3,0,3,\nPEN,5,0,5,",
+    ] {
+        let text = format!("sku,variant_id,warehouse,product_id,qty\n{rows}\n");
+        apply_like_dry_run(&inventory, &text, "--regroup", 1).await;
     }
 }

@@ -14,6 +14,9 @@ use crate::files::read::number::MAX_SPREADSHEET_DIGITS;
 use crate::files::read::rows::{ColumnUnits, HeldBackUnits, RowEntry};
 use crate::inventory::{Error, Inventory};
 
+const OFF_SALE_STATUS_WARNING: &str = "the other system does not sell this row's units, but \
+    they will be for sale here; to hold them back, enter a quantity of 0";
+
 /// The warnings about the rows of a batch, including those that confirm the present stock.
 pub(super) async fn for_rows(
     inventory: &Inventory,
@@ -144,6 +147,14 @@ fn units_not_for_sale_warnings(plan: &RowPlan, file: &StockFile) -> Vec<RowProbl
     let warning = |row: &HeldBackUnits| {
         let foreign = row.committed.filter(|_| has_foreign_orders);
         let ColumnUnits { position, units } = row.unavailable.or(foreign)?;
+        if columns.sale_status == Some(position) {
+            return Some(columns.cell_problem(
+                row.line,
+                Some(position),
+                0,
+                OFF_SALE_STATUS_WARNING,
+            ));
+        }
         let mut cause = "the quantity includes these units, so they will be for sale".to_owned();
         if let Some(advice) = columns.advice_for_available_units() {
             cause = format!("{cause}; {advice}");

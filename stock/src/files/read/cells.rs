@@ -17,7 +17,7 @@ use super::number::{
 use super::options::Negative;
 use super::rows::{ColumnUnits, HeldBackUnits, RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
-use super::sums::{self, RowsAbove, SubtotalHints};
+use super::sums::{self, RowsAbove};
 use super::table::{QuoteIssue, TextRow};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
@@ -238,11 +238,7 @@ impl<'a> RowCells<'a> {
             expected: expected?,
             signed: self.signed_units(),
             held_back: Vec::from_iter(self.held_back_units()?),
-            subtotal_hints: if self.file.options.sums_repeated_rows() {
-                SubtotalHints::of(&self.cells)
-            } else {
-                SubtotalHints::default()
-            },
+            subtotal_hints: self.subtotal_hints(),
         }))
     }
 
@@ -421,12 +417,21 @@ impl<'a> RowCells<'a> {
         // number is used only for a warning, so it must not make the row invalid.
         let unavailable = self
             .first_nonzero_column(self.columns.unavailable())
-            .unwrap_or(None);
+            .unwrap_or(None)
+            .or_else(|| self.units_off_sale_by_status());
         Ok(committed.or(unavailable).map(|_| HeldBackUnits {
             line: self.line,
             committed,
             unavailable,
         }))
+    }
+
+    /// The whole quantity, if the row's status says that it is not for sale.
+    fn units_off_sale_by_status(&self) -> Option<ColumnUnits> {
+        let position = self.columns.sale_status?;
+        let units = self.readable_quantity()?.get();
+        let is_off_sale = self.parse_number_at(Some(position)) == Ok(0);
+        (is_off_sale && units > 0).then_some(ColumnUnits { position, units })
     }
 
     /// The units of open orders that the quantity includes.

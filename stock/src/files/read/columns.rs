@@ -58,6 +58,8 @@ pub(crate) struct Columns {
     is_named_available: bool,
     committed: Vec<usize>,
     unavailable: Vec<usize>,
+    /// Magento's `status`, where 0 means that none of the row's units is for sale.
+    pub(crate) sale_status: Option<usize>,
     /// The column with the total units on hand, if the user chose a different, unrecognized column
     /// as the quantity.
     pub(super) on_hand: Option<usize>,
@@ -85,6 +87,7 @@ impl Columns {
             is_named_available: false,
             committed: Vec::new(),
             unavailable: Vec::new(),
+            sale_status: None,
             on_hand: None,
             tracker: None,
             unread_locations: Vec::new(),
@@ -109,6 +112,9 @@ impl Columns {
             columns.committed.clear();
         } else {
             columns.unavailable = columns.unassigned_with_header(UNAVAILABLE_HEADERS);
+        }
+        if columns.has_any_header(&["sourcecode"]) {
+            columns.sale_status = columns.unassigned_with_header(&["status"]).first().copied();
         }
         columns.on_hand = columns.find_separate_on_hand_column();
         columns.tracker = columns.find_stock_tracking_column();

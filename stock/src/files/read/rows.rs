@@ -71,7 +71,7 @@ pub(crate) struct Row {
     pub(crate) signed: Option<SignedUnits>,
     /// One entry for each row that this one represents and that holds back any units.
     pub(crate) held_back: Vec<HeldBackUnits>,
-    /// All zero unless rows are added up.
+    /// Empty unless rows are added up.
     pub(crate) subtotal_hints: SubtotalHints,
 }
 

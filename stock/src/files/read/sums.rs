@@ -7,7 +7,7 @@ pub(super) const TOTALS_ROW_ERROR: &str = "the row looks like a totals row; dele
     with --skip-invalid. If its label is really a SKU, put an apostrophe before it";
 
 pub(crate) const TOTALS_ROW_WARNING: &str =
-    "the row may be a totals row, whose units would count twice; if so, delete it";
+    "the row may be a totals row, whose units would count twice; if so, delete all such rows";
 
 /// NOTE: the export escapes SKUs that match one of these labels, so adding a label would make
 /// earlier exports invalid.
@@ -55,6 +55,12 @@ pub(super) struct RowsAbove {
     group: RunningTotal,
     /// The last rows, as long as they have the same `name`.
     item: RunningTotal,
+    /// Those rows of `item` that have the `fewest_empty_cells`, and so are not its subtotals.
+    shelves: RunningTotal,
+    fewest_empty_cells: usize,
+    /// The word that the file's totals rows add to a SKU, such as `Result`, once a row has shown
+    /// it.
+    pub(super) totals_word: Option<String>,
     /// The SKU or else the id in the previous row. Empty if it has neither, or is a totals row.
     pub(super) name: String,
 }
@@ -67,17 +73,22 @@ struct RunningTotal {
 }
 
 impl RowsAbove {
-    pub(super) fn add_row(&mut self, name: String, quantity: Option<Quantity>) {
+    pub(super) fn add_row(&mut self, name: String, quantity: Option<Quantity>, empty_cells: usize) {
         if name.is_empty() && quantity.is_none() {
             return;
+        }
+        if name != self.name || empty_cells < self.fewest_empty_cells {
+            (self.fewest_empty_cells, self.shelves) = (empty_cells, RunningTotal::default());
+        }
+        if empty_cells == self.fewest_empty_cells {
+            self.shelves.add(quantity.map_or(0, Quantity::get));
         }
         if name != self.name {
             (self.name, self.item) = (name, RunningTotal::default());
         }
         if let Some(units @ 1..) = quantity.map(Quantity::get) {
             for total in [&mut self.all, &mut self.group, &mut self.item] {
-                total.units = total.units.saturating_add(units);
-                total.rows += 1;
+                total.add(units);
             }
         }
     }
@@ -96,44 +107,88 @@ impl RowsAbove {
     pub(super) fn item_adds_up_to(&self, name: &str, quantity: Option<Quantity>) -> bool {
         name == self.name && self.item.is_sum_of_several_rows(quantity)
     }
+
+    /// If a row has the sum of the item above, and that item's SKU plus a separate word, as in `MUG
+    /// Result`, returns the word. A sum of one row or of no units counts only with the file's
+    /// `totals_word`.
+    pub(super) fn word_of_item_total<'a>(
+        &self,
+        sku: &'a str,
+        quantity: Option<Quantity>,
+    ) -> Option<&'a str> {
+        let after = || sku.strip_prefix(&self.name)?.strip_prefix(' ');
+        let before = || sku.strip_suffix(&self.name)?.strip_suffix(' ');
+        let word = after().or_else(before)?;
+        let units = quantity?.get();
+        let is_known = self.totals_word.as_deref() == Some(word);
+        let is_sum =
+            |total: RunningTotal| total.units == units && (is_known || total.rows > 1 && units > 0);
+        let is_word = word.contains(char::is_alphabetic);
+        (is_word && (is_sum(self.item) || is_sum(self.shelves))).then_some(word)
+    }
+
+    /// Whether a row directly below a totals row has the sum of all rows, in a file that has a
+    /// `totals_word`.
+    pub(super) fn have_grand_total(&self, quantity: Option<Quantity>) -> bool {
+        let is_below_totals_row = self.totals_word.is_some() && self.name.is_empty();
+        is_below_totals_row && self.all.is_sum_of_several_rows(quantity)
+    }
 }
 
 impl RunningTotal {
+    fn add(&mut self, units: u64) {
+        self.units = self.units.saturating_add(units);
+        self.rows += 1;
+    }
+
     fn is_sum_of_several_rows(self, quantity: Option<Quantity>) -> bool {
         self.rows > 1 && quantity.map(Quantity::get) == Some(self.units)
     }
 }
 
-/// How many cells of a row suggest that it is a subtotal. The counts mean something only when
-/// compared with the record's other rows, because a brand may be called `Total`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct SubtotalHints {
-    pub(crate) labels: u8,
-    pub(crate) empty_cells: u8,
+/// One of the [`SUBTOTAL_WORDS`] in one column. It means something only when compared with the
+/// record's other rows, because a brand may be called `Total`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Label {
+    pub(crate) position: usize,
+    word: &'static str,
 }
 
-impl SubtotalHints {
-    pub(super) fn of(cells: &[&str]) -> Self {
-        let count = |is_hint: fn(&str) -> bool| {
-            let hints = cells.iter().filter(|cell| is_hint(cell));
-            u8::try_from(hints.count()).unwrap_or(u8::MAX)
-        };
-        Self {
-            labels: count(is_subtotal_label),
-            empty_cells: count(str::is_empty),
-        }
+impl Label {
+    pub(super) fn in_cell(position: usize, cell: &str) -> Option<Self> {
+        subtotal_word(cell).map(|word| Self { position, word })
     }
 }
 
-/// Whether a cell starts or ends with one of the [`SUBTOTAL_WORDS`], as `Sous-total` and `Summe
-/// Berlin` do. An apostrophe marks the cell as a name.
+/// The cells of a row that suggest a subtotal.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct SubtotalHints {
+    /// Each label with the text of its cell.
+    pub(crate) labels: Vec<(Label, String)>,
+    pub(crate) empty_cells: usize,
+}
+
 pub(super) fn is_subtotal_label(cell: &str) -> bool {
+    subtotal_word(cell).is_some()
+}
+
+/// The one of the [`SUBTOTAL_WORDS`] with which a cell starts or ends, as in `Sous-total` and
+/// `Summe Berlin`. An apostrophe marks the cell as a name.
+fn subtotal_word(cell: &str) -> Option<&'static str> {
+    if cell.starts_with('\'') {
+        return None;
+    }
+    // A digit belongs to a code such as `SUM27`, but separates the words of `小計1`, whose script
+    // has no spaces.
+    let is_ascii = cell.is_ascii();
     let mut words = cell
-        .split(|c: char| !c.is_alphabetic())
-        .filter(|word| !word.is_empty());
-    let is_label = |word: &str| SUBTOTAL_WORDS.contains(&&*word.to_lowercase());
+        .split(|c: char| !(c.is_alphabetic() || is_ascii && c.is_ascii_digit()))
+        .filter(|word| word.contains(char::is_alphabetic));
     let mut ends = words.next().into_iter().chain(words.next_back());
-    !cell.starts_with('\'') && ends.any(is_label)
+    ends.find_map(|word| {
+        let word = word.to_lowercase();
+        SUBTOTAL_WORDS.into_iter().find(|known| *known == word)
+    })
 }
 
 /// Whether a cell is a label like `Total`, which a totals row has instead of a SKU.

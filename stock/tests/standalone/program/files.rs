@@ -7,6 +7,7 @@ mod numbers;
 mod products;
 mod rules;
 mod shapes;
+mod subtotals;
 mod sums;
 mod systems;
 mod unread;

@@ -4,12 +4,39 @@ use super::RowCells;
 use crate::files::error::{RowProblem, WarningTopic};
 use crate::files::quoting::quoted;
 use crate::files::read::columns::ColumnRole;
-use crate::files::read::sums;
+use crate::files::read::sums::{self, Label, SubtotalHints};
 
 impl RowCells<'_> {
     /// Whether the row is a totals row, or looks enough like one to get a warning.
     pub(in crate::files::read) fn may_be_totals_row(&self) -> bool {
         self.is_totals_row() || self.totals_row_warning().is_some()
+    }
+
+    /// The word that the row adds to the SKU above, if it looks like that item's total.
+    pub(in crate::files::read) fn word_of_item_total(&self) -> Option<&str> {
+        let sku = self.text(self.position(ColumnRole::Sku));
+        let has_id = !self.text(self.position(ColumnRole::VariantId)).is_empty();
+        let word = self.above.word_of_item_total(sku, self.readable_quantity());
+        word.filter(|_| !has_id)
+    }
+
+    pub(in crate::files::read) fn empty_cell_count(&self) -> usize {
+        self.cells.iter().filter(|cell| cell.is_empty()).count()
+    }
+
+    pub(super) fn subtotal_hints(&self) -> SubtotalHints {
+        if !self.file.options.sums_repeated_rows() {
+            return SubtotalHints::default();
+        }
+        // The SKU is no label, because an apostrophe before it would name another item.
+        let cells = self.cells.iter().enumerate();
+        let labels = cells
+            .filter(|(position, _)| Some(*position) != self.position(ColumnRole::Sku))
+            .filter_map(|(position, &cell)| Some((Label::in_cell(position, cell)?, cell.into())));
+        SubtotalHints {
+            labels: labels.collect(),
+            empty_cells: self.empty_cell_count(),
+        }
     }
 
     pub(super) fn is_totals_row(&self) -> bool {
@@ -31,7 +58,9 @@ impl RowCells<'_> {
             self.readable_quantity(),
         );
         let has_label = (sku.contains(' ') && sums::is_subtotal_label(sku))
-            || (self.above.add_up_to(quantity) && sums::has_total_word(sku));
+            || (self.above.add_up_to(quantity) && sums::has_total_word(sku))
+            || self.word_of_item_total().is_some()
+            || self.above.have_grand_total(quantity);
         let has_id = !self.text(self.position(ColumnRole::VariantId)).is_empty();
         let warehouse = self.position(ColumnRole::Warehouse);
         let sums_warehouses = warehouse.is_some()

@@ -6,7 +6,7 @@ const WITHOUT_LINE_3: &str = "`B` in warehouse 0 is set without line 3";
 
 /// Imports a file while `B` has 100 units. Checks that its row `A` is applied. Returns the output,
 /// and the stock of `B`.
-async fn sum(file: &str, flags: &str) -> (Said, u64) {
+pub(super) async fn sum(file: &str, flags: &str) -> (Said, u64) {
     let shop = Shop::sqlite();
     shop.apply("sku,variant_id,product_id,qty\nB,1,7,100\n")
         .await;
@@ -113,79 +113,6 @@ async fn a_row_at_an_unmapped_location_does_not_keep_its_sku_from_being_absent()
     let file = "sku,warehouse,qty\nB,Depot,4\nA,0,1\n";
     let (said, stock) = sum(file, "--skip-invalid --absent zero").await;
     assert_eq!(stock, 0, "{said:#?}");
-}
-
-#[tokio::test]
-async fn a_subtotal_of_a_record_is_a_totals_row_and_weaker_signs_get_a_warning() {
-    const INVALID: &str = "invalid: line 4";
-    const WARNING: &str = "warning: line 4";
-    for (rows, right, message) in [
-        ("B,1,60\nB,2,40\nB,Total,100", 100, Some(INVALID)),
-        ("B,1,60\nB,2,-10\nB,Summe:,50", 50, Some(INVALID)),
-        (
-            "B,1,6\nB,2,4\nB,Subtotal,10\nB,3,5\nB,Subtotal,5\nB,Total,15",
-            15,
-            Some(INVALID),
-        ),
-        ("B,1,60\nB,2,40\nB,Zwischensumme,100", 100, Some(INVALID)),
-        ("B,1,58\nB,2,40\nB,Sous-total,100", 198, Some(WARNING)),
-        ("B,1,60\nB,2,40\nB,,100", 200, Some(WARNING)),
-        ("B,1,60\nB,2,0\nB,,60", 120, Some(WARNING)),
-        ("B,1,60\nB,2,40\nB,3,100", 200, None),
-        ("B,1,60\nB,2,40\nB,'Total,100", 200, None),
-        ("B,1,60\nB,Summer rack,60", 120, None),
-        ("B,Total,60\nB,Total,60", 120, None),
-        ("B,Total,0\nB,Shell,0", 0, None),
-    ] {
-        let file = format!("sku,shelf,qty\n{rows}\nA,1,1\n");
-        let (said, stock) = sum(&file, "--skip-invalid --negative zero").await;
-        assert_eq!(stock, right, "{file}: {said:#?}");
-        match message {
-            Some(start) => said.has_error(start, "a totals row").has_messages(1),
-            None => said.is_clean(),
-        };
-    }
-    // One subtotal that matches shows that the other is one too.
-    let file = "sku,shelf,qty\nB,Total,60\nB,1,60\nC,1,5\nC,Total,6\n";
-    let shop = Shop::sqlite();
-    let said = shop.apply_with(file, &["--add", "7"]).await;
-    said.has_error("invalid: line 2", "a totals row");
-    assert_eq!(shop.levels().await, levels(&[]));
-    shop.apply_with(file, &["--add", "7", "--skip-invalid"])
-        .await;
-    assert_eq!(shop.levels().await, levels(&[("B", 60), ("C", 5)]));
-}
-
-#[tokio::test]
-async fn every_subtotal_below_a_group_of_rows_gets_a_message() {
-    for (rows, message, lines) in [
-        (
-            "A,0,,5\nC,0,,6\nC,0,,4\nC Total,0,,10\nD,0,,7\nSumme D,0,,7",
-            "warning: line 5",
-            "(2 rows: lines 5, 7",
-        ),
-        (
-            "A,0,,6\nB,0,,4\n合計1,0,,10\nC,0,,2\nD,0,,1\n合計2,0,,3\n合計3,0,,13",
-            "warning: line 4",
-            "(3 rows: lines 4, 7",
-        ),
-        (
-            "A,0,,6\nB,0,,4\n,,,10\nC,0,,2\nD,0,,1\n,,,3",
-            "invalid: line 4",
-            "(2 rows: lines 4, 7",
-        ),
-        ("C Total,0,,10\nC,0,,6\nC,0,,4", "warning: line 2", ""),
-        ("A,1,,6\nA,2,,4\nB,Berlin Total,,10", "invalid: line 4", ""),
-        ("B,1,,1\nA,1,,6\nA,2,,4\nA,,,10", "warning: line 5", ""),
-        ("A,1,,6\nA,2,,4\nA,,Total,10", "warning: line 4", ""),
-    ] {
-        let file = format!("sku,warehouse,shelf,qty\n{rows}\n");
-        let flags = ["--repeats=add", "--warehouse=0"];
-        let said = Shop::sqlite().import(file, &flags).await;
-        said.has_error(message, "a totals row")
-            .has_error(message, lines)
-            .has_messages(1);
-    }
 }
 
 #[tokio::test]

@@ -121,3 +121,19 @@ async fn an_import_keeps_the_stock_for_instock_and_zeroes_it_for_outofstock() {
     shop.apply(file).await.is_clean();
     assert_eq!(shop.levels().await, levels(&[("A", 4), ("B", 0)]));
 }
+
+#[tokio::test]
+async fn a_magento_import_warns_about_units_whose_status_keeps_them_off_sale() {
+    let file = |location, row| format!("{location},sku,status,quantity\nMain Street,B,{row}\n");
+    let (shop, flags) = (Shop::sqlite(), flags_of("Magento"));
+    let said = shop.import(file("source_code", "0,7"), &flags).await;
+    said.has_error("warning: line 2, column `status`, value `0`", "be for sale")
+        .has_messages(1);
+    for (location, row) in [
+        ("source_code", "1,7"),
+        ("source_code", "0,0"),
+        ("location", "0,7"),
+    ] {
+        shop.import(file(location, row), &flags).await.is_clean();
+    }
+}

@@ -133,6 +133,9 @@ pub(crate) struct Run {
     /// [default: host:pid].
     #[arg(long, value_name = "TEXT")]
     pub(crate) owner: Option<String>,
+    /// Do not say who holds the lock while waiting. Problems are still reported.
+    #[arg(long)]
+    pub(crate) quiet: bool,
     #[command(flatten)]
     pub(crate) nodes: NodeOptions,
     /// The command and its arguments, after `--`.

@@ -155,6 +155,33 @@ async fn run_prints_the_holder_or_the_unavailable_nodes_during_a_long_wait() {
 }
 
 #[tokio::test]
+async fn run_with_quiet_drops_the_notice_about_a_holder_and_nothing_else() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let held = manager(&servers).lock("job").await.unwrap();
+    let quiet = |wait, job| script(&servers, &["--quiet", "--wait", wait], job);
+    let waiting = quiet("forever", "echo done").spawn().unwrap();
+    // This run starts later, and waits long enough for both to reach the notice.
+    let timed_out = output(quiet("2s", "true")).await;
+    assert_status(&timed_out, 75);
+    assert_eq!(stderr(&timed_out).lines().count(), 1, "{timed_out:?}");
+    held.release().await.unwrap();
+    let waited = ended(waiting).await;
+    assert_eq!((&*stdout(&waited), &*stderr(&waited)), ("done\n", ""));
+
+    let release = format!("{} release --force job", env!("CARGO_BIN_EXE_redlock"));
+    let lost = output(quiet("forever", &release)).await;
+    assert_status(&lost, 76);
+    assert!(stderr(&lost).contains("lost"), "{lost:?}");
+    servers[0].kill().await.unwrap();
+    let outage = output(quiet("2s", "true")).await;
+    assert_status(&outage, 69);
+    assert!(
+        stderr(&outage).contains("waiting for lock nodes"),
+        "{outage:?}"
+    );
+}
+
+#[tokio::test]
 async fn run_exits_with_75_and_never_starts_the_job_when_the_lock_is_held() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let _held = manager(&servers).lock("job").await.unwrap();

@@ -153,8 +153,10 @@ async fn keep_explaining_wait(
                 Ok(holders) => holders.filter(|_| options.if_held == IfHeld::Wait),
             };
             if let Some(holders) = holders {
-                let label = first_held_name(redlock, target).await;
-                output.warn(&format!("waiting for `{label}`, held by {holders}"));
+                if !options.quiet {
+                    let label = first_held_name(redlock, target).await;
+                    output.warn(&format!("waiting for `{label}`, held by {holders}"));
+                }
                 explained = Some(WaitReason::Holder);
             }
         }

@@ -200,10 +200,19 @@ fn exit_with_usage_error(error: &clap::Error) -> ! {
         std::process::exit(USAGE_EXIT_STATUS.into());
     }
     let plain = error.to_string();
+    // An unexpected argument of several words or settings may be a pasted command line or
+    // connection string.
+    let is_pasted = |text: &str| text.contains(char::is_whitespace) || text.contains(['=', ':']);
+    let shown = match error.get(ContextKind::InvalidArg).map(ToString::to_string) {
+        Some(text) if error.kind() == ErrorKind::UnknownArgument && is_pasted(&text) => {
+            plain.replace(&text, "***")
+        }
+        _ => plain.clone(),
+    };
     let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
     let masked = words
         .filter(|word| word.contains('@') || Tokens::may_appear_in(word))
-        .fold(plain.clone(), |text, word| {
+        .fold(shown, |text, word| {
             let value = word
                 .strip_prefix("--")
                 .and_then(|flag| flag.split_once('='))

@@ -23,7 +23,10 @@ pub struct RedisAddress {
 /// Whether `host` is just a host name or an IP address. Users sometimes enter a whole URL, whose
 /// password would then show up in messages.
 pub(crate) fn is_bare_host(host: &str) -> bool {
-    !host.contains(['/', '@', ' ']) && host.matches(':').count() != 1
+    let has_several_words = host.trim().contains(char::is_whitespace);
+    !host.contains(['/', '@', ' ', '=', '"'])
+        && !has_several_words
+        && host.matches(':').count() != 1
 }
 
 impl IntoConnectionInfo for RedisAddress {

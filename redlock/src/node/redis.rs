@@ -157,6 +157,7 @@ impl RedisNode {
     }
 
     fn from_url(url: &str, dialer: Dialer) -> Result<Self, ConfigError> {
+        url::reject_further_words(url)?;
         match UrlKind::of(url) {
             UrlKind::Server => {
                 let url::ServerUrl { info, warning } = url::parse(url)?;

@@ -49,6 +49,8 @@ fn parameters_that_agree_with_the_url_get_no_warning() {
         "redis://host?ssl=False&tls=0",
         "rediss://host?ssl=true",
         "redis://host?protocol=resp3",
+        "redis://me:a pass -phrase\n@host\n:6379\n",
+        "unix:///my files - copy/redis.sock?pass=a -b",
         "unix:///run/redis.sock?db=5&user=me&pass=secret",
     ] {
         assert_eq!(warning(url), None, "{url}");
@@ -129,6 +131,26 @@ fn url_formats_of_other_clients_are_rejected_with_the_supported_format() {
     ] {
         assert!(rejection(url).contains(ours), "{}", rejection(url));
     }
+}
+
+#[test]
+fn advice_for_several_addresses_keeps_every_node() {
+    for separator in [" ", "\n", ";", "; ", "|"] {
+        for options in ["password=KEY,ssl=True", "ssl=True,password=KEY="] {
+            let text = ["a", "b", "c"].map(|host| format!("{host}:6380,{options}"));
+            let advice = rejection(&text.join(separator));
+            let general = "write rediss://:PASSWORD@HOST:PORT for each independent node";
+            assert!(advice.contains(general), "{advice}");
+        }
+    }
+    for text in ["a:1,password=KEY b:2", "redli -h a\nredli -h b", "a:1 b:2"] {
+        assert!(
+            rejection(text).contains("for each independent node"),
+            "{text}"
+        );
+    }
+    let advice = warning("redis://a?timeout=1;redis://b").unwrap();
+    assert!(advice.contains("redis://a,redis://b"), "{advice}");
 }
 
 #[test]

@@ -1,9 +1,8 @@
 //! Checks that the output of the command shows no password.
 
-use crate::support::cli::{output, stderr, stdout, unconfigured_command};
+pub(crate) use testkit::PASSWORD_ENDS as ENDS;
 
-/// The beginning and the end of every password here. The test looks for both.
-pub(crate) const ENDS: [&str; 2] = ["QXVZ", "ZJQX"];
+use crate::support::cli::{output, stderr, stdout, unconfigured_command};
 
 /// Percent-encodes every character.
 pub(crate) fn encoded(text: &str) -> String {

@@ -25,7 +25,7 @@ mod watch;
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory as _, Parser as _};
 use clap_complete::Shell;
 
@@ -110,7 +110,7 @@ fn report_parse_error(error: &clap::Error) -> ExitCode {
         return report_result(printed.map(|()| OK), Output::new(false));
     }
     let plain = error.to_string();
-    let message = redact_secrets(&plain);
+    let message = redact_secrets(error, &plain);
     // Look for `--json` only before `--`. Later arguments belong to the user's command.
     let mut ours = std::env::args_os().take_while(|arg| arg != "--");
     if ours.any(|arg| arg == "--json") {
@@ -126,18 +126,27 @@ fn report_parse_error(error: &clap::Error) -> ExitCode {
     ExitCode::from(USAGE_ERROR)
 }
 
-/// Masks any argument in `message` that may be a URL with a password. If the message contains PEM
-/// text, it is replaced entirely, because clap may echo any part of a private key.
-fn redact_secrets(message: &str) -> String {
+/// Masks any argument in the `message` of `error` that may have a password. If the message contains
+/// PEM text, it is replaced entirely, because clap may echo any part of a private key.
+fn redact_secrets(error: &clap::Error, message: &str) -> String {
     if settings::is_pem(message) {
         return "error: an argument is PEM text; --cacert, --cert and --key take the name of a file\n"
             .to_owned();
     }
+    // An unexpected argument of several words or settings may be a pasted command line or
+    // connection string.
+    let is_pasted = |text: &str| text.contains(char::is_whitespace) || text.contains(['=', ':']);
+    let message = match error.get(ContextKind::InvalidArg).map(ToString::to_string) {
+        Some(text) if error.kind() == ErrorKind::UnknownArgument && is_pasted(&text) => {
+            message.replace(&text, "***")
+        }
+        _ => message.to_owned(),
+    };
     let args = std::env::args_os()
         .skip(1)
         .map(|arg| arg.to_string_lossy().into_owned());
     args.filter(|arg| settings::may_have_password(arg))
-        .fold(message.to_owned(), |message, arg| {
+        .fold(message, |message, arg| {
             let value = arg
                 .strip_prefix("--")
                 .and_then(|option| option.split_once('='))

@@ -12,7 +12,7 @@ use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo};
 use url::{Position, Url};
 
 pub use self::text::{has_tls, mask_urls, split_urls};
-use self::text::{is_unambiguous_address_list, keep_tls, masked, scheme};
+use self::text::{has_words_after_address, is_unambiguous_address_list, keep_tls, masked, scheme};
 use crate::error::ConfigError;
 use crate::protocol::resource::truncate_for_message;
 
@@ -91,6 +91,18 @@ impl ClusterUrl {
     }
 }
 
+/// Rejects a URL of any kind that was pasted together with flags or a password.
+pub(super) fn reject_further_words(url: &str) -> Result<(), ConfigError> {
+    if scheme(url).is_some() && has_words_after_address(url) {
+        let reason = format!(
+            "further words follow the address; {}",
+            providers::URL_PER_NODE_ADVICE
+        );
+        return Err(invalid_url(url, reason));
+    }
+    Ok(())
+}
+
 /// Parses the URL of one server. Errors show no part of its password.
 pub(super) fn parse(url: &str) -> Result<ServerUrl, ConfigError> {
     let info = parse_connection_info(url)
@@ -113,7 +125,6 @@ fn suggest_supported_form(url: &str) -> Option<String> {
     let scheme = scheme(url)?.to_ascii_lowercase();
     let (_, parameters) = url.split_once('?').unwrap_or_default();
     let names_service = parameters.contains("master") || parameters.contains("sentinel");
-    let mut rests = url.split(';').skip(1);
     if scheme.contains("sentinel") || names_service && url.contains(',') {
         Some(format!(
             "for Sentinels, write {SENTINEL_FORM}, or rediss+sentinel:// for TLS"
@@ -122,8 +133,6 @@ fn suggest_supported_form(url: &str) -> Option<String> {
         Some(format!(
             "for a cluster, write {CLUSTER_FORM}, or rediss+cluster:// for TLS"
         ))
-    } else if rests.any(|rest| text::scheme(rest.trim_start()).is_some()) {
-        Some(MISSING_COMMA_MESSAGE.to_owned())
     } else {
         None
     }
@@ -136,9 +145,12 @@ pub(super) fn missing_feature_error(url: &str, feature: &str) -> ConfigError {
     invalid_url(url, reason)
 }
 
-/// Returns the error for `url`. Ignores `reason` if `url` is several URLs with spaces between them.
+/// Returns the error for `url`. Ignores `reason` if `url` is several URLs without commas between
+/// them.
 fn invalid_url(url: &str, mut reason: String) -> ConfigError {
-    if scheme(url.trim_start()).is_some() && has_several_urls(url) {
+    // Several `sentinel://` URLs are how Celery writes the Sentinels of one node.
+    if scheme(url.trim_start()).is_some_and(|scheme| scheme != "sentinel") && has_several_urls(url)
+    {
         reason = MISSING_COMMA_MESSAGE.to_owned();
     }
     let reason = keep_tls(url, reason);
@@ -146,9 +158,10 @@ fn invalid_url(url: &str, mut reason: String) -> ConfigError {
     ConfigError::InvalidUrl { url, reason }
 }
 
-/// Whether another URL follows in `text` after a space.
+/// Whether another URL follows in `text` after a space or a semicolon.
 fn has_several_urls(text: &str) -> bool {
-    let mut rests = text.split_whitespace().skip(1);
+    let is_separator = |c: char| c.is_whitespace() || c == ';';
+    let mut rests = text.trim_start().split(is_separator).skip(1);
     rests.any(|rest| scheme(rest).is_some())
 }
 

@@ -107,3 +107,38 @@ async fn a_private_key_passed_instead_of_its_file_path_is_not_printed() {
         }
     }
 }
+
+#[tokio::test]
+async fn the_cli_never_prints_the_password_in_a_pasted_command_line_or_connection_string() {
+    let mut texts = testkit::pasted_passwords("redis", &mut testkit::seeded_rng());
+    let password = ENDS.concat();
+    texts.extend([
+        format!("-a{password}"),
+        format!("redis://127.0.0.1\n{password}"),
+        format!("redis+sentinel://127.0.0.1:1/locks password {password}"),
+        format!("unix:///nowhere.sock -a {password}"),
+    ]);
+    for text in &texts {
+        output_without_passwords(&["preflight"], Some(text), &[64]).await;
+        output_without_passwords(&["preflight", "--nodes", text], None, &[64]).await;
+        output_without_passwords(&["preflight", text], None, &[64]).await;
+    }
+}
+
+#[tokio::test]
+async fn the_error_for_a_mistyped_url_shows_its_host() {
+    for form in [
+        "redis://db-7:6379/0 password PW",
+        "redis://me:PW@db-7:6379/zero",
+        "redis://me:PW==@db-7:port",
+        "redis://db-7 :6379",
+        "redi://me:PW@db-7",
+        "me:PW==@db-7:6379",
+        "db-7:6380,password=PW",
+    ] {
+        let url = form.replace("PW", &ENDS.concat());
+        let said = output_without_passwords(&["preflight"], Some(&url), &[64]).await;
+        let shown = said.split('`').nth(1).unwrap();
+        assert!(shown.contains("db-7"), "{url}: {said}");
+    }
+}

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use redlock::node::mask_urls;
 use sqlx::ConnectOptions as _;
 use sqlx::mysql::MySqlConnectOptions;
 use url::Url;
@@ -42,7 +43,7 @@ impl FromStr for DatabaseUrl {
                 parse_mysql_url(text).map(Self::MySql).map_err(invalid)
             }
             Some(("sqlite", rest)) => parse_sqlite_url(rest).map(Self::Sqlite).map_err(invalid),
-            Some((scheme, _)) if !scheme.contains(['/', '@']) => {
+            Some((scheme, _)) if scheme.chars().all(|c| c.is_alphanumeric() || c == '+') => {
                 Err(invalid(format!("the scheme `{scheme}` is not supported")))
             }
             _ => Err(invalid("it has no scheme".into())),
@@ -149,9 +150,26 @@ pub struct InvalidDatabaseUrl {
 /// Returns the URL without its password and parameters, even if it cannot be parsed.
 ///
 /// Everything between the user and the last `@` counts as the password. Without an `@`, a port that
-/// is not a number counts as one.
+/// is not a number counts as one. Of a command line or a connection string, at most a host is
+/// shown.
 #[must_use]
 pub fn mask(text: &str) -> String {
+    let before_parameters = text.split('?').next().unwrap_or_default();
+    if text.starts_with("sqlite:") || !has_words_or_settings(before_parameters) {
+        return mask_url(text);
+    }
+    match parse_mysql_url(text) {
+        Ok(url) => url.shown,
+        Err(_) => mask_urls(text),
+    }
+}
+
+fn has_words_or_settings(text: &str) -> bool {
+    text.trim().contains(char::is_whitespace) || text.contains(['=', ';', '"'])
+}
+
+/// Like [`mask`], for text that has the form of a URL.
+fn mask_url(text: &str) -> String {
     let is_scheme = |scheme: &str| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric());
     let (scheme, rest) = match text
         .split_once("://")
@@ -269,11 +287,13 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
     let options: MySqlConnectOptions = with_first_host
         .parse()
         .map_err(|_| String::from("a part of it cannot be read"))?;
+    // A password may have been pasted after the URL, and become a part of the database's name.
+    let shown = Some(mask_url(text)).filter(|shown| !has_words_or_settings(shown));
     // Turn off the driver's statement log, because statements contain hundreds of rows.
     Ok(MySqlUrl {
         options: Box::new(options.disable_statement_logging()),
         other_hosts,
-        shown: mask(text),
+        shown: shown.unwrap_or_else(|| mask_urls(text)),
     })
 }
 
@@ -294,7 +314,7 @@ fn parse_sqlite_url(rest: &str) -> Result<SqliteUrl, String> {
         return Err("it names no file".into());
     }
     if !matches!(parameters, "" | "mode=rwc" | "mode=rw") {
-        return Err(format!("the parameters `{parameters}` are not supported"));
+        return Err("the only supported parameters are mode=rwc and mode=rw".into());
     }
     Ok(SqliteUrl::new(path))
 }

@@ -87,6 +87,25 @@ async fn no_command_shows_a_secret() {
 }
 
 #[tokio::test]
+async fn no_command_shows_the_password_in_a_pasted_command_line_or_connection_string() {
+    let mut rng = testkit::seeded_rng();
+    for (variable, scheme) in [
+        ("REDLOCK_NODES", "redis"),
+        ("REDIS_HOST", "redis"),
+        ("DATABASE_URL", "mysql"),
+    ] {
+        for text in testkit::pasted_passwords(scheme, &mut rng) {
+            for args in [&["config"][..], &["config", &text]] {
+                let output = run(args, &[(variable, &text)]).await;
+                let said = format!("{output:?}");
+                let is_shown = testkit::PASSWORD_ENDS.iter().any(|end| said.contains(end));
+                assert!(!is_shown, "{variable}={text}: {said}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_setting_broken_by_a_carriage_return_is_reported_and_creates_no_database() {
     for (name, value) in [
         ("DATABASE_URL", "sqlite:stock.db\r"),

@@ -1,15 +1,18 @@
 //! Advice for the addresses that providers hand out in place of a Redis URL.
 
-use super::text::{asks_for_tls, is_command_line, scheme, split_host_and_port};
+use super::text::{asks_for_tls, is_command_line, masked, scheme, split_host_and_port};
 use super::{MISSING_COMMA_MESSAGE, PERCENT_ENCODING_ADVICE};
+
+/// The advice for text that may have the addresses of several nodes.
+pub(super) const URL_PER_NODE_ADVICE: &str = "write redis://:PASSWORD@HOST:PORT for each \
+    independent node, separated by commas, with any user before the colon and any /DATABASE at the \
+    end, or one URL with redis+cluster:// or redis+sentinel:// for the hosts of one node";
 
 /// Returns advice if the invalid `url` is such an address. The caller changes `redis` to `rediss`
 /// if the address asks for TLS.
 pub(super) fn suggest_url(url: &str) -> Option<String> {
-    if is_command_line(url) {
-        let advice = "the text is a command line; write only redis://:PASSWORD@HOST:PORT, with any \
-            user before the colon and any /DATABASE at the end";
-        return Some(advice.to_owned());
+    if scheme(url).is_none() && is_command_line(url) {
+        return Some(format!("the text is a command line; {URL_PER_NODE_ADVICE}"));
     }
     if scheme(url) == Some("https") {
         let advice = "locks cannot use a REST address; write rediss://:PASSWORD@HOST:PORT";
@@ -21,10 +24,12 @@ pub(super) fn suggest_url(url: &str) -> Option<String> {
              {MISSING_COMMA_MESSAGE}"
         ));
     }
-    translate_connection_string(url)
+    let is_no_url = scheme(url).is_none() && masked(url) == "***";
+    let general = || format!("the text is not a URL; {URL_PER_NODE_ADVICE}");
+    translate_connection_string(url).or_else(|| is_no_url.then(general))
 }
 
-/// Translates a .NET connection string, such as Azure's `host:6380,password=KEY,ssl=True`.
+/// Translates a .NET connection string, such as `host:6380,password=KEY,ssl=True`.
 fn translate_connection_string(text: &str) -> Option<String> {
     let text = text.to_ascii_lowercase();
     let rest = match text.split_once("://") {
@@ -41,13 +46,15 @@ fn translate_connection_string(text: &str) -> Option<String> {
     if text.contains('@') || option("password").or(option("ssl")).is_none() {
         return None;
     }
-    let has_more_hosts = options
-        .split_terminator(',')
-        .any(|item| !item.contains('='));
-    if has_more_hosts || option("servicename").is_some() {
-        let advice = "write redis://:PASSWORD@HOST:PORT for each independent node, separated by \
-            commas, or one URL with redis+cluster:// or redis+sentinel:// for the hosts of one node";
-        return Some(advice.to_owned());
+    // Further hosts stand among the options, or after a separator within a value.
+    let has_host = |item: &str| {
+        let value = item
+            .split_once('=')
+            .map(|(_, value)| value.trim().trim_end_matches(';'));
+        value.is_none_or(|value| value.contains(|c: char| c.is_whitespace() || ";|".contains(c)))
+    };
+    if options.split_terminator(',').any(has_host) || option("servicename").is_some() {
+        return Some(URL_PER_NODE_ADVICE.to_owned());
     }
     let port = port.unwrap_or(if asks_for_tls(&text) { "6380" } else { "6379" });
     let database = option("defaultdatabase").and_then(|number| number.parse::<u16>().ok());

@@ -60,9 +60,26 @@ pub(super) fn keep_tls(url: &str, advice: String) -> String {
         .replace("redis+", "rediss+")
 }
 
-/// Whether `text` is a call of `redis-cli` or a similar program.
+/// Whether `text` has a flag such as `-a` or `--tls`, as a call of `redis-cli` does.
 pub(super) fn is_command_line(text: &str) -> bool {
-    text.contains("-cli") && text.contains(" -")
+    let mut words = text.split_whitespace();
+    words.any(|word| word.starts_with('-') && word.len() > 1)
+}
+
+/// Whether further words follow the address in `url`. A URL parser would take them for a part of
+/// the host, the login or the path, and the node's name would show them.
+pub(super) fn has_words_after_address(url: &str) -> bool {
+    let (_, rest) = url.split_once("://").unwrap_or_default();
+    let rest = rest.split('?').next().unwrap_or(rest).replace(", ", ",");
+    let Some((first, others)) = rest.split_once(char::is_whitespace) else {
+        return false;
+    };
+    let place = first.rsplit('@').next().unwrap_or(first);
+    let hosts = place.split('/').next().unwrap_or(place);
+    // A password and the path of a socket may have spaces, so there only a flag counts.
+    let may_have_spaces = others.contains('@') || hosts.is_empty();
+    let has_word = !may_have_spaces && others.trim_start().starts_with(char::is_alphanumeric);
+    (hosts.is_empty() || is_address_list(hosts)) && (has_word || is_command_line(others))
 }
 
 /// Returns the text before `://`, if it can be a scheme.
@@ -92,50 +109,86 @@ pub(super) fn split_host_and_port(address: &str) -> Option<(&str, Option<&str>)>
     (is_host && port.is_none_or(is_port)).then_some((host, port))
 }
 
-/// Whether `text` is definitely a `host[:port]` or a comma-separated list of them. A host without a
-/// port may not follow one with a port, because text like `me:12,ab` could be a user and a
-/// password.
-pub(super) fn is_unambiguous_address_list(text: &str) -> bool {
-    let has_port = |address: &str| Some(split_host_and_port(address.trim())?.1.is_some());
-    let ports: Option<Vec<bool>> = text.split(',').map(has_port).collect();
-    ports.is_some_and(|ports| ports.is_sorted())
+/// Whether `text` is a `host[:port]` or a comma-separated list of them.
+fn is_address_list(text: &str) -> bool {
+    let is_name = |host: &str| !host.starts_with('-') && host.parse::<u16>().is_err();
+    let is_address =
+        |address: &str| split_host_and_port(address).is_some_and(|(host, _)| is_name(host));
+    text.split(',').map(str::trim).all(is_address)
 }
 
-/// Returns `url` with only its scheme, hosts, ports and path visible. Masks everything before the
-/// last `@`, the parameters, and a non-numeric port, which may be a password whose host is missing.
+/// Like [`is_address_list`], but a host without a port may not follow one with a port, because text
+/// like `me:12,ab` could be a user and a password.
+pub(super) fn is_unambiguous_address_list(text: &str) -> bool {
+    let has_port = |address: &str| Some(split_host_and_port(address.trim())?.1.is_some());
+    is_address_list(text) && text.split(',').map(has_port).is_sorted()
+}
+
+/// Returns `url` with only its scheme, hosts, ports and path visible, as far as they are well
+/// formed. Text that cannot be a URL is not shown at all.
 pub(super) fn masked(url: &str) -> String {
-    if is_command_line(url) {
-        return "***".to_owned();
-    }
-    let scheme = scheme(url).map_or(0, |scheme| scheme.len() + 3);
-    let (scheme, rest) = url.split_at(scheme);
-    let (login, place) = rest
-        .rsplit_once('@')
-        .map_or((None, rest), |(login, place)| (Some(login), place));
-    let has_parameter = |login: &str| {
-        let login = login.to_ascii_lowercase().replace(' ', "");
-        login.contains('?') && login.contains('=') || login.contains("password=")
-    };
-    if login.is_some_and(has_parameter) {
-        // Hide everything after the scheme. The `@` may be inside a password parameter, so the text
-        // after it may be secret too.
+    let (scheme, rest) = url.split_at(scheme(url).map_or(0, |scheme| scheme.len() + 3));
+    let (login, place) = rest.split_at(rest.rfind('@').map_or(0, |at| at + 1));
+    let has_several_words = scheme.is_empty() && rest.trim().contains(char::is_whitespace);
+    if (has_several_words && !is_unambiguous_address_list(rest))
+        || may_end_within_secret(scheme, login)
+    {
         return format!("{scheme}***");
     }
-    // Hide the parameters. Cut at `=` too, because the user may have left out the `?`.
-    let (place, parameters) =
-        match place.split_at(place.find(['?', '#', '=']).unwrap_or(place.len())) {
-            (place, "") => (place, ""),
-            (place, hidden) if hidden.starts_with('=') => (place, "=***"),
-            (place, _) => (place, "?***"),
+    let (visible, hidden) = place.split_at(visible_length(scheme, login, place));
+    let login = if login.is_empty() { "" } else { "***@" };
+    let hidden = match hidden.trim_end().chars().next() {
+        None => String::new(),
+        Some(mark) if "?#/:=,;&".contains(mark) => format!("{mark}***"),
+        Some(_) if visible.is_empty() => "***".to_owned(),
+        Some(_) => " ***".to_owned(),
+    };
+    truncate_for_message(&format!("{scheme}{login}{visible}{hidden}"))
+}
+
+/// Whether the `@` at the end of `login` may be inside the value of a flag or a parameter, so that
+/// the text after it is secret too.
+fn may_end_within_secret(scheme: &str, login: &str) -> bool {
+    let after_separator = login.split_once(['?', ',', ';', '&']).unwrap_or_default().1;
+    let (user, _) = login.split_once(':').unwrap_or((login, ""));
+    login.contains(char::is_whitespace)
+        || after_separator.contains('=')
+        || login.to_ascii_lowercase().contains("password=")
+        || (scheme.is_empty() && user.contains(['=', '"']))
+}
+
+/// The length of the hosts and the path at the start of `place`, the part of a URL after its login.
+fn visible_length(scheme: &str, login: &str, place: &str) -> usize {
+    let length_before = |text: &str, marks: &str| {
+        let is_end = |c: char| c.is_whitespace() || marks.contains(c);
+        text.find(is_end).unwrap_or(text.len())
+    };
+    let (hosts, rest) = place.split_at(place.find(['/', '?', '#']).unwrap_or(place.len()));
+    let takes_several_hosts = scheme.contains('+') && !login.is_empty();
+    let is_well_formed = hosts.is_empty()
+        || is_unambiguous_address_list(hosts)
+        || (takes_several_hosts && is_address_list(hosts));
+    if !is_well_formed {
+        // Show only the first host. Without a login, a malformed port may be a password.
+        let marks = if login.is_empty() { ":=,;&" } else { "=,;&" };
+        let first_word = &hosts[..length_before(hosts, "")];
+        let host = &hosts[..length_before(hosts, marks)];
+        return if is_unambiguous_address_list(first_word) {
+            first_word.len()
+        } else if !scheme.is_empty() || !login.is_empty() || is_address_list(host) {
+            host.len()
+        } else {
+            0
         };
-    let hosts = place.split('/').next().unwrap_or(place);
-    match place.split_once(':') {
-        _ if login.is_some() => truncate_for_message(&format!("{scheme}***@{place}{parameters}")),
-        Some((host, _)) if !is_unambiguous_address_list(hosts) => {
-            truncate_for_message(&format!("{scheme}{host}:***"))
-        }
-        _ => truncate_for_message(&format!("{scheme}{place}{parameters}")),
     }
+    if hosts.is_empty() || scheme.to_ascii_lowercase().contains("sentinel") {
+        return hosts.len() + length_before(rest, "?#:=,;&");
+    }
+    let path = &rest[..length_before(rest, "?#")];
+    let is_database = path
+        .bytes()
+        .all(|byte| byte == b'/' || byte.is_ascii_digit());
+    hosts.len() + if is_database { path.len() } else { 0 }
 }
 
 #[cfg(test)]

@@ -99,6 +99,9 @@ fn errors_for_malformed_database_urls_never_show_the_password() {
         "me:se://cret@host/d",
         "mysql://me:secret@host",
         "mysql://me:secret@host/d?ssl-mode=secret",
+        "mysql://me:secret==@host",
+        "mysql://host -psecret",
+        "sqlite:host.db?key=secret",
     ] {
         let message = error(text);
         assert!(!message.contains("cret"), "{message}");

@@ -41,8 +41,18 @@ struct StepTimes {
     longest: Duration,
     /// What the current step is waiting for, if known.
     explanation: Option<String>,
-    /// The advice for servers that never respond, if the connection lacks TLS.
+    /// The advice for a server that does not respond, if the URL may be wrong about TLS.
     tls_advice: Option<String>,
+}
+
+impl StepTimes {
+    fn tls_advice_for_step(&self) -> Option<&String> {
+        let is_unrelated_to_tls = matches!(
+            self.current,
+            ConnectStep::Lookup | ConnectStep::Socket | ConnectStep::FirstResponse
+        );
+        self.tls_advice.as_ref().filter(|_| !is_unrelated_to_tls)
+    }
 }
 
 impl ConnectProgress {
@@ -84,6 +94,11 @@ impl ConnectProgress {
         self.0.lock().current
     }
 
+    /// The advice about TLS, if a mistake there could make the current step fail.
+    pub(crate) fn tls_advice_for_step(&self) -> Option<String> {
+        self.0.lock().tls_advice_for_step().cloned()
+    }
+
     /// Describes the step that has taken longest, the current one included.
     pub(crate) fn describe_slowest(&self) -> String {
         let record = self.0.lock();
@@ -91,14 +106,10 @@ impl ConnectProgress {
             return record.slowest.to_string();
         }
         let step = record.current;
-        let is_unrelated_to_tls = matches!(
-            step,
-            ConnectStep::Lookup | ConnectStep::Socket | ConnectStep::FirstResponse
-        );
-        match (&record.explanation, &record.tls_advice) {
+        match (&record.explanation, record.tls_advice_for_step()) {
             (Some(explanation), _) => explanation.clone(),
-            (None, Some(advice)) if !is_unrelated_to_tls => format!("{step}; {advice}"),
-            (None, _) => step.to_string(),
+            (None, Some(advice)) => format!("{step}; {advice}"),
+            (None, None) => step.to_string(),
         }
     }
 
@@ -122,11 +133,9 @@ impl fmt::Display for ConnectStep {
             Self::Lookup => "the host name lookup is slow",
             Self::Socket => "the host does not accept the connection",
             #[cfg(feature = "tls-no-provider")]
-            Self::TlsHandshake => "the TLS handshake is slow; rediss:// needs a port with TLS",
+            Self::TlsHandshake => "the TLS handshake is slow",
             #[cfg(feature = "tls-no-provider")]
-            Self::Delegated => {
-                "the TLS connection or the login is slow; rediss:// needs a port with TLS"
-            }
+            Self::Delegated => "the TLS connection or the login is slow",
             Self::Login => "the server does not respond to the login",
             Self::FirstResponse => "the server does not respond to the first commands",
         })

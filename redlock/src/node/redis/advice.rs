@@ -5,6 +5,9 @@
 
 use redis::ConnectionAddr;
 
+/// NOTE: do not advise `redis://`, which would send the password in plain text.
+pub(super) const TLS_PORT_ADVICE: &str = "rediss:// needs a port with TLS";
+
 /// The part that a server plays in its node.
 #[derive(Clone, Copy)]
 pub(super) enum ServerRole {
@@ -38,12 +41,16 @@ impl ServerRole {
         }
     }
 
-    /// Returns the advice for a server that ignores or closes a new connection, unless `address`
-    /// already has TLS or cannot have it.
+    /// Returns the advice for a port that may not agree with `address` about TLS.
     pub(super) fn tls_advice(self, address: &ConnectionAddr) -> Option<String> {
         let suffix = self.scheme_suffix();
-        matches!(address, ConnectionAddr::Tcp(..))
-            .then(|| format!("if the port expects TLS, write rediss{suffix}://"))
+        match address {
+            ConnectionAddr::Tcp(..) => {
+                Some(format!("if the port expects TLS, write rediss{suffix}://"))
+            }
+            ConnectionAddr::TcpTls { .. } => Some(TLS_PORT_ADVICE.to_owned()),
+            _ => None,
+        }
     }
 
     fn scheme_suffix(self) -> &'static str {

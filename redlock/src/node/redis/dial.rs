@@ -5,6 +5,7 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::select_ok;
@@ -20,6 +21,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
+use super::advice::ServerRole;
 use super::errors;
 use super::socket::{ResetFlag, ResettableSocket};
 use super::threads::BlockingThreads;
@@ -34,6 +36,8 @@ pub(super) struct Dialer {
     threads: BlockingThreads,
     /// The settings of the node's manager, once it has one.
     peers: Mutex<Option<Peers>>,
+    /// Whether a server has responded, which shows that the URL is right about TLS.
+    is_scheme_confirmed: AtomicBool,
     #[cfg(feature = "tls-no-provider")]
     pub(super) tls: TlsSettings,
 }
@@ -53,6 +57,7 @@ impl Dialer {
         Self {
             threads: BlockingThreads::new(),
             peers: Mutex::new(None),
+            is_scheme_confirmed: AtomicBool::new(false),
             #[cfg(feature = "tls-no-provider")]
             tls: TlsSettings::default(),
         }
@@ -83,6 +88,18 @@ impl Dialer {
             .lock()
             .as_ref()
             .is_some_and(Peers::has_short_restart_guard)
+    }
+
+    /// Notes that a server has responded.
+    pub(super) fn confirm_scheme(&self) {
+        self.is_scheme_confirmed.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns the advice for a server that ignores or closes a new connection, until any server of
+    /// the node has responded.
+    pub(super) fn tls_advice(&self, role: ServerRole, address: &ConnectionAddr) -> Option<String> {
+        let is_confirmed = self.is_scheme_confirmed.load(Ordering::Relaxed);
+        role.tls_advice(address).filter(|_| !is_confirmed)
     }
 
     /// Whether the server's certificate is not checked.
@@ -174,6 +191,8 @@ impl Dialer {
                 progress.start_step(ConnectStep::TlsHandshake);
                 let reset = stream.reset.clone();
                 let stream = connector.connect(name, stream).await?;
+                self.confirm_scheme();
+                progress.set_tls_advice(None);
                 log_in(stream, reset, &info, config, progress).await
             }
             #[cfg(unix)]

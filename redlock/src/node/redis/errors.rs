@@ -4,10 +4,10 @@
 
 use redis::{ConnectionAddr, ErrorKind, RedisError};
 
-use super::advice::ServerRole;
+use super::advice::{ServerRole, TLS_PORT_ADVICE};
 use super::url::without_secret;
 use crate::error::{Cause, FailureKind, NodeError};
-use crate::node::connection::{CallError, ConnectStep};
+use crate::node::connection::{CallError, ConnectProgress, ConnectStep};
 
 /// Classifies the error of a whole call. If the connection `is_cluster_routed`, `MOVED` is
 /// temporary, because the next call will find the right server.
@@ -216,8 +216,6 @@ const TRUST_CA_ADVICE: &str = "pass the server's CA certificate in SSL_CERT_FILE
     (`RedisNode::open_with_tls`); `#insecure` at the end of the URL skips the check";
 const CLIENT_CERTIFICATE_ADVICE: &str = "the server requires a client certificate that it trusts; \
     pass --cert and --key (`RedisNode::open_with_tls`)";
-/// NOTE: do not advise `redis://`, which would send the password in plain text.
-const TLS_PORT_ADVICE: &str = "rediss:// needs a port with TLS";
 
 const CERTIFICATE_NAME_MISMATCH_TEXT: &str = "not valid for name";
 
@@ -263,7 +261,7 @@ pub(super) fn is_login_rejected(error: &RedisError) -> bool {
 pub(super) fn with_connect_advice(
     failure: NodeError,
     error: &RedisError,
-    step: ConnectStep,
+    progress: &ConnectProgress,
     role: ServerRole,
     address: &ConnectionAddr,
 ) -> NodeError {
@@ -285,15 +283,10 @@ pub(super) fn with_connect_advice(
         return failure;
     }
     let was_cut = error.is_io_error() || error.kind() == ErrorKind::Parse;
-    if was_cut
-        && step == ConnectStep::Login
-        && let Some(advice) = role.tls_advice(address)
-    {
+    if was_cut && let Some(advice) = progress.tls_advice_for_step() {
         return failure.with_advice(&advice);
     }
-    match (address, step) {
-        #[cfg(feature = "tls-no-provider")]
-        (_, ConnectStep::TlsHandshake) if was_cut => failure.with_advice(TLS_PORT_ADVICE),
+    match (address, progress.current()) {
         (ConnectionAddr::TcpTls { .. }, ConnectStep::Login) if error.is_io_error() => {
             failure.with_advice("the server may require a client certificate")
         }
@@ -308,7 +301,8 @@ const NOT_A_CLUSTER_TEXTS: [&str; 2] = ["cluster support disabled", "unknown com
 #[cfg(feature = "cluster")]
 const ANNOUNCE_NAMES_ADVICE: &str = "if the certificates have host names, use those names in the \
     URL, and make each server announce its name: set cluster-announce-hostname, and \
-    cluster-preferred-endpoint-type hostname";
+    cluster-preferred-endpoint-type hostname. Azure Managed Redis lacks these settings, so create \
+    it with the Enterprise or non-clustered policy, and write rediss://";
 
 #[cfg(feature = "cluster")]
 fn is_tls_to_ip_address(address: &ConnectionAddr) -> bool {
@@ -317,7 +311,11 @@ fn is_tls_to_ip_address(address: &ConnectionAddr) -> bool {
 
 /// Converts an error from connecting to a cluster's `host`, or from asking it for its slots.
 #[cfg(feature = "cluster")]
-pub(super) fn cluster_connect_error(error: &RedisError, host: &redis::ConnectionInfo) -> NodeError {
+pub(super) fn cluster_connect_error(
+    error: &RedisError,
+    host: &redis::ConnectionInfo,
+    tls_advice: Option<String>,
+) -> NodeError {
     if is_login_rejected(error) {
         return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password")
             .with_advice(&ServerRole::ClusterHost.login_advice(host.addr()));
@@ -343,7 +341,7 @@ pub(super) fn cluster_connect_error(error: &RedisError, host: &redis::Connection
     let was_cut = ["reset by peer", "broken pipe"]
         .iter()
         .any(|phrase| text.contains(phrase));
-    match ServerRole::ClusterHost.tls_advice(host.addr()) {
+    match tls_advice {
         Some(advice) if was_cut => failure.with_advice(&advice),
         _ => failure,
     }

@@ -75,7 +75,7 @@ impl RedisSession {
         role: ServerRole,
         progress: &ConnectProgress,
     ) -> Result<Self, NodeError> {
-        progress.set_tls_advice(role.tls_advice(info.addr()));
+        progress.set_tls_advice(dialer.tls_advice(role, info.addr()));
         let (sender, events) = unbounded_channel();
         let negotiator = ProtocolNegotiator {
             dialer,
@@ -95,10 +95,10 @@ impl RedisSession {
             // Mask the password, because a server may echo the login in its error.
             let secret = info.redis_settings().password();
             let failure = errors::to_redacted_node_error(&error, secret, false).into_unsent();
-            let failure =
-                errors::with_connect_advice(failure, &error, progress.current(), role, info.addr());
+            let failure = errors::with_connect_advice(failure, &error, progress, role, info.addr());
             wrong_server::with_sentinel_advice(failure, info.addr())
         })?;
+        dialer.confirm_scheme();
         Ok(Self {
             send: command_sender(connection.clone(), role, info.addr()),
             is_cluster_routed: false,

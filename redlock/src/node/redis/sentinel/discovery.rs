@@ -258,13 +258,18 @@ impl Discovery<'_> {
 
     /// Describes what the client is waiting for, for use in a timeout error.
     fn describe_wait(&self) -> String {
+        let first_sentinel = self.board.url.sentinels[0].addr();
         match self
             .candidates
             .iter()
             .find(|candidate| candidate.opened.is_none())
         {
             Some(candidate) => format!("the primary {} is slow", candidate.address),
-            None => match ServerRole::Sentinel.tls_advice(self.board.url.sentinels[0].addr()) {
+            None => match self
+                .board
+                .dialer
+                .tls_advice(ServerRole::Sentinel, first_sentinel)
+            {
                 Some(advice) => format!("the Sentinels are slow; {advice}"),
                 None => "the Sentinels are slow".to_owned(),
             },

@@ -77,7 +77,8 @@ impl Cluster {
         dialer: &Arc<Dialer>,
         progress: &ConnectProgress,
     ) -> Result<(Hosts, EntryPoint), NodeError> {
-        progress.set_tls_advice(ServerRole::ClusterHost.tls_advice(self.url.seeds[0].addr()));
+        progress
+            .set_tls_advice(dialer.tls_advice(ServerRole::ClusterHost, self.url.seeds[0].addr()));
         let hosts_of = |identity| Hosts::new(&self.url.seeds, Arc::clone(dialer), identity);
         let hosts = hosts_of(Arc::clone(&self.identity.lock()));
         self.start_host_check(hosts.identity(), dialer);

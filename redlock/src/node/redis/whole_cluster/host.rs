@@ -15,6 +15,7 @@ use super::identity::ClusterIdentity;
 use super::slots::SlotMap;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::ConnectProgress;
+use crate::node::redis::advice::ServerRole;
 use crate::node::redis::dial::{Dialer, OpenConnection};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::{cluster, errors, session};
@@ -176,8 +177,7 @@ impl Connector {
             .dialer
             .connect(info, session::config_without_timeouts(), &progress)
             .await;
-        let mut link =
-            connected.map_err(|error| errors::cluster_connect_error(&error, &self.info))?;
+        let mut link = connected.map_err(|error| self.connect_error(&error))?;
         // NOTE: no call may use the connection before this check. The address may now belong to
         // another cluster, or the host may be frozen although it accepts connections.
         self.parse_slots_of_own_cluster(&self.query_slots(&mut link.connection).await?)?;
@@ -190,8 +190,16 @@ impl Connector {
     ) -> Result<Value, NodeError> {
         let command = cluster::slots_command();
         let response = connection.send_packed_command(&command).await;
+        let response = response.inspect(|_| self.dialer.confirm_scheme());
         let response = response.and_then(Value::extract_error);
-        response.map_err(|error| errors::cluster_connect_error(&error, &self.info))
+        response.map_err(|error| self.connect_error(&error))
+    }
+
+    fn connect_error(&self, error: &redis::RedisError) -> NodeError {
+        let tls_advice = self
+            .dialer
+            .tls_advice(ServerRole::ClusterHost, self.info.addr());
+        errors::cluster_connect_error(error, &self.info, tls_advice)
     }
 
     /// Returns the slots in `response`, if they belong to the client's cluster.

@@ -34,12 +34,13 @@ async fn a_shard_at_maxclients_is_a_temporary_error_for_a_url_with_a_password() 
     drop(redlock.lock("job").await.unwrap());
 }
 
-async fn assert_advises_host_names(url: &str, options: &[&str]) {
+async fn assert_advises_host_names(url: &str, options: &[&str]) -> String {
     let run = [&["run", "b", "--wait", "0"], options, &["--", "true"]].concat();
     let output = run_with_url(url, &run).await;
     assert_status(&output, 69);
     let said = stderr(&output);
     assert!(said.contains("cluster-announce-hostname"), "{said}");
+    said
 }
 
 #[tokio::test]
@@ -70,5 +71,6 @@ async fn a_tls_cluster_that_announces_ip_addresses_but_certifies_names_gets_the_
         .await
         .unwrap();
     let url = cluster.url().replace("127.0.0.1", "localhost");
-    assert_advises_host_names(&url, &["--cacert", &certificate.cert]).await;
+    let said = assert_advises_host_names(&url, &["--cacert", &certificate.cert]).await;
+    assert!(said.contains("Enterprise or non-clustered"), "{said}");
 }

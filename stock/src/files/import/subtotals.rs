@@ -45,7 +45,8 @@ impl SubtotalFinder {
         }
     }
 
-    /// Lets one record vote on the labels of its labelled rows.
+    /// Lets one record vote on the labels of its labelled rows. It abstains if they have no units,
+    /// or a multiple of the sum, because that is as likely for a name as for a subtotal.
     pub(super) fn count_votes(&mut self, parts: &[PartClaim]) {
         let labelled = self.labelled_rows(parts);
         let shared = self.shared_labels(parts);
@@ -54,19 +55,20 @@ impl SubtotalFinder {
             .filter(|label| !shared.contains(label))
             .copied()
             .collect();
-        let rest = sum(parts) - sum(&labelled);
-        let has_sum = are_subtotals(&labelled, parts)
-            || rest != 0 && labelled.iter().any(|part| units_of(part) == rest);
+        let (all, together) = (sum(parts), sum(&labelled));
+        let rest = all - together;
+        let has_sum = together == rest || labelled.iter().any(|part| units_of(part) == rest);
         for label in labels {
-            // The other rows may have a label too, which is a name.
-            let mut rows = labelled.clone();
-            rows.retain(|part| self.labels_of(part).contains(&label));
-            let vote = if has_sum || are_subtotals(&rows, parts) {
-                1
-            } else {
-                -1
-            };
-            *self.votes.entry(label).or_default() += vote;
+            // Compare this label's rows alone too, because another label may be a name.
+            let rows = labelled
+                .iter()
+                .filter(|part| self.labels_of(part).contains(&label));
+            let own: i128 = rows.map(units_of).sum();
+            if (has_sum && rest != 0) || (2 * own == all && own != 0) {
+                *self.votes.entry(label).or_default() += 1;
+            } else if own != 0 && !are_subtotals(&labelled, parts) {
+                *self.votes.entry(label).or_default() -= 1;
+            }
         }
     }
 
@@ -94,7 +96,12 @@ impl SubtotalFinder {
     /// label if it has one.
     pub(super) fn doubtful_rows(&self, parts: &[PartClaim]) -> Vec<(u64, Option<Label>)> {
         let mut sparse = rows_above_minimum(parts, |part| part.detail.empty_cells);
-        if !are_subtotals(&sparse, parts) {
+        // A single shelf has only one subtotal at each level of a table.
+        let is_on_same_level =
+            |pair: &[PartClaim]| pair[0].detail.empty_cells == pair[1].detail.empty_cells;
+        let has_too_many =
+            sparse.len() + 1 == parts.len() && sparse.windows(2).any(is_on_same_level);
+        if has_too_many || !are_subtotals(&sparse, parts) {
             // Some of these rows are shelves without a name, but one may still be the total.
             let all = sum(parts);
             sparse.retain(|part| 2 * units_of(part) == all);

@@ -61,8 +61,9 @@ impl<'a> RowReader<'a> {
                 let entry = cells.parse_entry();
                 self.seen.note_row(&cells, &entry);
                 if cells.may_be_totals_row() {
-                    let word = cells.word_of_item_total().map(str::to_owned);
-                    self.above.totals_word = self.above.totals_word.take().or(word);
+                    if let Some(word) = cells.word_of_item_total().map(str::to_owned) {
+                        self.above.add_item_total(word, cells.readable_quantity());
+                    }
                     self.above.end_group();
                 } else {
                     let (name, quantity) =

@@ -195,8 +195,8 @@ impl<'a> IdentifierColumnSearch<'a> {
     /// Returns the advice for a row that has neither a SKU nor a variant id.
     pub(super) fn into_advice(self) -> String {
         if self.has_named_row {
-            return "fill in its SKU, even if the row above has the same one. If such rows are other \
-                items, you can skip them with --skip-invalid"
+            return "delete it if it is a subtotal, or else fill in its SKU, even if the row above \
+                has the same one. If such rows are other items, you can skip them with --skip-invalid"
                 .into();
         }
         let advice = "no row has one, so fill in a SKU for each item";

@@ -51,11 +51,15 @@ const SUBTOTAL_WORDS: [&str; 27] = [
 pub(super) struct RowsAbove {
     /// All rows but the totals rows.
     all: RunningTotal,
+    /// The units of the rows that only a `totals_word` has kept out of `all`. They may be items.
+    doubted_units: u64,
     /// The rows since the last totals row.
     group: RunningTotal,
     /// The last rows, as long as they have the same `name`.
     item: RunningTotal,
-    /// Those rows of `item` that have the `fewest_empty_cells`, and so are not its subtotals.
+    /// The last SKU or id. A pivot table prints it only in the first row of its item.
+    last_item: String,
+    /// Those rows of `last_item` that have the `fewest_empty_cells`, and so are not its subtotals.
     shelves: RunningTotal,
     fewest_empty_cells: usize,
     /// The word that the file's totals rows add to a SKU, such as `Result`, once a row has shown
@@ -77,7 +81,11 @@ impl RowsAbove {
         if name.is_empty() && quantity.is_none() {
             return;
         }
-        if name != self.name || empty_cells < self.fewest_empty_cells {
+        let is_next_item = !name.is_empty() && name != self.last_item;
+        if is_next_item {
+            self.last_item.clone_from(&name);
+        }
+        if is_next_item || empty_cells < self.fewest_empty_cells {
             (self.fewest_empty_cells, self.shelves) = (empty_cells, RunningTotal::default());
         }
         if empty_cells == self.fewest_empty_cells {
@@ -93,6 +101,14 @@ impl RowsAbove {
         }
     }
 
+    /// Notes a row for which [`word_of_item_total`](Self::word_of_item_total) has found this word.
+    pub(super) fn add_item_total(&mut self, word: String, quantity: Option<Quantity>) {
+        self.totals_word.get_or_insert(word);
+        self.doubted_units = self
+            .doubted_units
+            .saturating_add(quantity.map_or(0, Quantity::get));
+    }
+
     pub(super) fn end_group(&mut self) {
         self.name.clear();
         self.group = RunningTotal::default();
@@ -100,7 +116,14 @@ impl RowsAbove {
 
     /// Whether this quantity is the sum of all rows, or of those since the last totals row.
     pub(super) fn add_up_to(&self, quantity: Option<Quantity>) -> bool {
-        self.all.is_sum_of_several_rows(quantity) || self.group.is_sum_of_several_rows(quantity)
+        let with_doubted = RunningTotal {
+            units: self.all.units.saturating_add(self.doubted_units),
+            ..self.all
+        };
+        let totals = [self.all, with_doubted, self.group];
+        totals
+            .iter()
+            .any(|total| total.is_sum_of_several_rows(quantity))
     }
 
     /// Whether this quantity is the sum of the item's rows directly above.
@@ -116,8 +139,8 @@ impl RowsAbove {
         sku: &'a str,
         quantity: Option<Quantity>,
     ) -> Option<&'a str> {
-        let after = || sku.strip_prefix(&self.name)?.strip_prefix(' ');
-        let before = || sku.strip_suffix(&self.name)?.strip_suffix(' ');
+        let after = || sku.strip_prefix(&self.last_item)?.strip_prefix(' ');
+        let before = || sku.strip_suffix(&self.last_item)?.strip_suffix(' ');
         let word = after().or_else(before)?;
         let units = quantity?.get();
         let is_known = self.totals_word.as_deref() == Some(word);
@@ -180,9 +203,9 @@ fn subtotal_word(cell: &str) -> Option<&'static str> {
     }
     // A digit belongs to a code such as `SUM27`, but separates the words of `小計1`, whose script
     // has no spaces.
-    let is_ascii = cell.is_ascii();
     let mut words = cell
-        .split(|c: char| !(c.is_alphabetic() || is_ascii && c.is_ascii_digit()))
+        .split(|c: char| !c.is_alphanumeric())
+        .flat_map(|word| word.split(move |c: char| c.is_numeric() && !word.is_ascii()))
         .filter(|word| word.contains(char::is_alphabetic));
     let mut ends = words.next().into_iter().chain(words.next_back());
     ends.find_map(|word| {

@@ -20,8 +20,10 @@ impl RowCells<'_> {
         word.filter(|_| !has_id)
     }
 
+    /// The number of empty cells, without that of a missing SKU or id.
     pub(in crate::files::read) fn empty_cell_count(&self) -> usize {
-        self.cells.iter().filter(|cell| cell.is_empty()).count()
+        let empty = self.cells.iter().filter(|cell| cell.is_empty()).count();
+        empty.saturating_sub(usize::from(!self.has_sku_or_variant_id()))
     }
 
     pub(super) fn subtotal_hints(&self) -> SubtotalHints {

@@ -62,6 +62,11 @@ async fn every_subtotal_below_a_group_of_rows_gets_a_message() {
             "invalid: line 4",
             "(2 rows: lines 4, 7",
         ),
+        (
+            "A,0,,5\nA,0,,5\nA XL,0,,10\nB,0,,2\nTotaal,0,,22",
+            "warning: line 4",
+            "lines 4, 6",
+        ),
         ("C Total,0,,10\nC,0,,6\nC,0,,4", "warning: line 2", ""),
         ("A,1,,6\nA,2,,4\nB,Berlin Total,,10", "invalid: line 4", ""),
         ("B,1,,1\nA,1,,6\nA,2,,4\nA,,,10", "warning: line 5", ""),
@@ -145,10 +150,22 @@ async fn one_subtotal_in_an_unknown_language_reveals_those_of_single_shelves_and
 }
 
 #[tokio::test]
+async fn a_pivot_table_with_empty_cells_gets_messages_about_its_subtotals() {
+    let file = "sku,shelf,qty\nMUG,,\n,A1,60\n,B2,40\nMUG Result,,100\n";
+    let said = Shop::sqlite().import(file, &["--add=7"]).await;
+    said.has_error("warning: line 5", "a totals row")
+        .has_error("invalid: line 3", "if it is a subtotal");
+    let file = "sku,location,qty\nMUG,,100\nMUG,1,60\nMUG,2,40\n";
+    let said = Shop::sqlite().import(file, &["--add=7"]).await;
+    said.has_error("invalid: line 2", "if it is a subtotal");
+}
+
+#[tokio::test]
 async fn rows_that_only_resemble_subtotals_are_counted_in_silence() {
     for rows in [
         "MUG,A,1,60\nMUG,A,2,40\nMUG,B,,99\nMUG,C,,5",
-        "MUG,A,1,10\nMUG,B,,10\nMUG,C,,12\nMUG,D,,18",
+        "MUG,A,1,4\nMUG,A,2,6\nMUG,B,,12\nMUG,C,,18",
+        "MUG,A,1,10\nMUG,B,,10\nMUG,C,,10",
         "MUG,A,1,100\nMUG,A,2,5\nMUG XL,,,104",
         "MUG,A,1,100\nMUG,A,2,5\nMUG-XL,,,105",
         "MUG,A,1,5\nMUG,A,2,5\nMUG XL,A,3,5",
@@ -168,6 +185,8 @@ async fn a_label_marks_subtotals_only_if_it_has_the_sum_in_at_least_half_of_its_
     let suppliers = "M,Acme,24\nM,Suma,24\nL,Acme,6\nL,Suma,120\nS,Acme,4\nS,Suma,5";
     for (rows, status, messages) in [
         (orders, 0, 0),
+        (&orders.replace("27", "27 Été"), 0, 0),
+        ("M,Acme,16\nM,Suma,2\nM,Suma,30\nL,A,126\nS,A,9", 0, 1),
         (suppliers, 0, 1),
         // The totals are invalid, and the supplier's rows get a warning.
         (&format!("{suppliers}\nM,Total,48\nL,Total,126"), 1, 2),
@@ -185,4 +204,8 @@ async fn a_label_marks_subtotals_only_if_it_has_the_sum_in_at_least_half_of_its_
         let right = levels(&[("M", 48), ("L", 126), ("S", 9)]);
         assert_eq!(shop.levels().await, right, "{rows}");
     }
+    // Items that are sold out show nothing about their label.
+    let file = "sku,shelf,qty\nM,A,6\nM,Total,6\nL,A,0\nL,Total,0\nS,A,0\nS,Total,0\n";
+    let said = Shop::sqlite().import(file, &["--repeats=add"]).await;
+    said.has_error("invalid: line 3", "(3 rows");
 }

@@ -41,7 +41,7 @@ use self::values::{
 };
 use crate::domain::operation::StockKey;
 use crate::redis_address::{RedisAddress, is_bare_host};
-use crate::store::url::{ALLOWED, mask};
+use crate::store::url::ALLOWED;
 use crate::store::{DatabaseUrl, InvalidDatabaseUrl};
 
 /// The default database.
@@ -240,7 +240,7 @@ impl Settings {
         if !is_bare_host(host) {
             let reason =
                 "expected only a name or an address; set REDIS_PORT and REDIS_PASSWORD separately";
-            return Err(SettingsError::new("REDIS_HOST", mask(host), reason));
+            return Err(SettingsError::new("REDIS_HOST", mask_urls(host), reason));
         }
         let password = self
             .redis_password

@@ -10,7 +10,7 @@ use super::error::{Error, ErrorKind};
 use crate::instance::{Config, Instance, LockSource};
 use crate::redis_address::{RedisAddress, is_bare_host};
 use crate::settings::{RepositoryKind, Secret};
-use crate::store::url::{DatabaseUrl, mask};
+use crate::store::url::DatabaseUrl;
 
 /// The shortest allowed retention of the log. A request can be retried safely only while its log
 /// entries exist.
@@ -126,7 +126,7 @@ impl InventoryBuilder {
             .as_ref()
             .filter(|redis| !is_bare_host(&redis.host))
         {
-            let host = mask(&redis.host);
+            let host = redlock::node::mask_urls(&redis.host);
             return Err(format!(
                 "the host of `cache` is `{host}`; expected only a name or an address"
             ));

@@ -133,7 +133,7 @@ pub(crate) struct Run {
     /// [default: host:pid].
     #[arg(long, value_name = "TEXT")]
     pub(crate) owner: Option<String>,
-    /// Do not say who holds the lock while waiting. Problems are still reported.
+    /// Print no notice about the holder while waiting.
     #[arg(long)]
     pub(crate) quiet: bool,
     #[command(flatten)]

@@ -9,7 +9,7 @@ use redis::ConnectionAddr;
 pub(super) const TLS_PORT_ADVICE: &str = "rediss:// needs a port with TLS";
 
 /// The part that a server plays in its node.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum ServerRole {
     Plain,
     #[cfg(feature = "cluster")]

@@ -3,9 +3,9 @@
 //! The redis crate can do all this in one call, but that call does not reveal which step is slow,
 //! and it rereads the system's certificates every time.
 
+use std::collections::HashSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::select_ok;
@@ -36,8 +36,8 @@ pub(super) struct Dialer {
     threads: BlockingThreads,
     /// The settings of the node's manager, once it has one.
     peers: Mutex<Option<Peers>>,
-    /// Whether a server has responded, which shows that the URL is right about TLS.
-    is_scheme_confirmed: AtomicBool,
+    /// The roles in which a server has responded, which shows that the URL is right about TLS.
+    confirmed_roles: Mutex<HashSet<ServerRole>>,
     #[cfg(feature = "tls-no-provider")]
     pub(super) tls: TlsSettings,
 }
@@ -57,7 +57,7 @@ impl Dialer {
         Self {
             threads: BlockingThreads::new(),
             peers: Mutex::new(None),
-            is_scheme_confirmed: AtomicBool::new(false),
+            confirmed_roles: Mutex::default(),
             #[cfg(feature = "tls-no-provider")]
             tls: TlsSettings::default(),
         }
@@ -90,15 +90,15 @@ impl Dialer {
             .is_some_and(Peers::has_short_restart_guard)
     }
 
-    /// Notes that a server has responded.
-    pub(super) fn confirm_scheme(&self) {
-        self.is_scheme_confirmed.store(true, Ordering::Relaxed);
+    /// Notes that a server in this `role` has responded.
+    pub(super) fn confirm_scheme(&self, role: ServerRole) {
+        self.confirmed_roles.lock().insert(role);
     }
 
-    /// Returns the advice for a server that ignores or closes a new connection, until any server of
-    /// the node has responded.
+    /// Returns the advice for a server that ignores or closes a new connection, until one in the
+    /// same `role` has responded.
     pub(super) fn tls_advice(&self, role: ServerRole, address: &ConnectionAddr) -> Option<String> {
-        let is_confirmed = self.is_scheme_confirmed.load(Ordering::Relaxed);
+        let is_confirmed = self.confirmed_roles.lock().contains(&role);
         role.tls_advice(address).filter(|_| !is_confirmed)
     }
 
@@ -191,7 +191,6 @@ impl Dialer {
                 progress.start_step(ConnectStep::TlsHandshake);
                 let reset = stream.reset.clone();
                 let stream = connector.connect(name, stream).await?;
-                self.confirm_scheme();
                 progress.set_tls_advice(None);
                 log_in(stream, reset, &info, config, progress).await
             }

@@ -98,7 +98,7 @@ impl RedisSession {
             let failure = errors::with_connect_advice(failure, &error, progress, role, info.addr());
             wrong_server::with_sentinel_advice(failure, info.addr())
         })?;
-        dialer.confirm_scheme();
+        dialer.confirm_scheme(role);
         Ok(Self {
             send: command_sender(connection.clone(), role, info.addr()),
             is_cluster_routed: false,

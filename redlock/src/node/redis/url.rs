@@ -95,7 +95,7 @@ impl ClusterUrl {
 pub(super) fn reject_further_words(url: &str) -> Result<(), ConfigError> {
     if scheme(url).is_some() && has_words_after_address(url) {
         let reason = format!(
-            "further words follow the address; {}",
+            "further words follow the address; encode any space that belongs to the URL as %20, and {}",
             providers::URL_PER_NODE_ADVICE
         );
         return Err(invalid_url(url, reason));
@@ -245,6 +245,8 @@ fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
     }
     match parsed.host_str() {
         Some(host) if host.contains(',') => Err(SEVERAL_HOSTS_MESSAGE.to_owned()),
+        // The node's name would show a setting such as `;password=…`.
+        Some(host) if host.contains('=') => Err(EXPECTED_SERVER_URL_MESSAGE.to_owned()),
         _ => Ok(()),
     }
 }

@@ -5,6 +5,7 @@ use redlock::{RedisNode, Redlock};
 use testkit::{RedisCluster, RedisServer, Sentinel, eventually};
 use tracing::Level;
 
+use crate::support::sentinels::point;
 use crate::support::tls::TlsServer;
 use crate::support::{SECOND, failures, logs, recipes, unguarded};
 
@@ -97,4 +98,13 @@ async fn a_frozen_node_gets_a_hint_about_tls_only_if_it_has_never_responded() {
         );
     };
     futures_util::future::join_all(urls.iter().zip(&used).map(check)).await;
+}
+
+#[tokio::test]
+async fn a_primary_that_needs_tls_gets_the_hint_although_its_sentinel_has_responded() {
+    let (tls, sentinel) = (TlsServer::start().await, Sentinel::start("").await.unwrap());
+    point(&sentinel, tls.url["rediss://".len()..].parse().unwrap()).await;
+    let redlock = unguarded().nodes([sentinel.service_url()]).build().unwrap();
+    let error = async || redlock.try_lock("job").await.unwrap_err().to_string();
+    eventually(async || error().await.contains("write rediss+sentinel://")).await;
 }

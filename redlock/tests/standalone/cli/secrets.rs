@@ -114,9 +114,11 @@ async fn the_cli_never_prints_the_password_in_a_pasted_command_line_or_connectio
     let password = ENDS.concat();
     texts.extend([
         format!("-a{password}"),
+        format!("redis://127.0.0.1;password={password}"),
         format!("redis://127.0.0.1\n{password}"),
-        format!("redis+sentinel://127.0.0.1:1/locks password {password}"),
-        format!("unix:///nowhere.sock -a {password}"),
+        format!("redis+sentinel://127.0.0.1:1/locks '{password}'"),
+        format!("unix:///nowhere -a {password}"),
+        format!("unix:///nowhere.sock password {password}"),
     ]);
     for text in &texts {
         output_without_passwords(&["preflight"], Some(text), &[64]).await;
@@ -133,6 +135,8 @@ async fn the_error_for_a_mistyped_url_shows_its_host() {
         "redis://me:PW==@db-7:port",
         "redis://db-7 :6379",
         "redi://me:PW@db-7",
+        "redis//db-7:6379",
+        "redis://a:1,rediss:/db-7?password=PW",
         "me:PW==@db-7:6379",
         "db-7:6380,password=PW",
     ] {

@@ -43,7 +43,8 @@ impl FromStr for DatabaseUrl {
                 parse_mysql_url(text).map(Self::MySql).map_err(invalid)
             }
             Some(("sqlite", rest)) => parse_sqlite_url(rest).map(Self::Sqlite).map_err(invalid),
-            Some((scheme, _)) if scheme.chars().all(|c| c.is_alphanumeric() || c == '+') => {
+            _ if has_words_or_settings(text) => Err(invalid("it has no supported scheme".into())),
+            Some((scheme, _)) if !scheme.contains(['/', '@']) => {
                 Err(invalid(format!("the scheme `{scheme}` is not supported")))
             }
             _ => Err(invalid("it has no scheme".into())),
@@ -154,8 +155,7 @@ pub struct InvalidDatabaseUrl {
 /// shown.
 #[must_use]
 pub fn mask(text: &str) -> String {
-    let before_parameters = text.split('?').next().unwrap_or_default();
-    if text.starts_with("sqlite:") || !has_words_or_settings(before_parameters) {
+    if text.starts_with("sqlite:") || !has_words_or_settings(text) {
         return mask_url(text);
     }
     match parse_mysql_url(text) {
@@ -164,8 +164,10 @@ pub fn mask(text: &str) -> String {
     }
 }
 
+/// Whether `text` has several words, or settings other than the parameters of a URL.
 fn has_words_or_settings(text: &str) -> bool {
-    text.trim().contains(char::is_whitespace) || text.contains(['=', ';', '"'])
+    let before_parameters = text.split('?').next().unwrap_or_default();
+    text.trim().contains(char::is_whitespace) || before_parameters.contains(['=', ';', '"'])
 }
 
 /// Like [`mask`], for text that has the form of a URL.
@@ -255,6 +257,15 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
     {
         return Err(PERCENT_ENCODING_ADVICE.into());
     }
+    // The server would repeat a pasted password in its error about an unknown database.
+    if path.contains('=')
+        || path
+            .split_whitespace()
+            .skip(1)
+            .any(|word| word.starts_with('-'))
+    {
+        return Err("a flag or setting follows the database; in its name, write a space as %20 and = as %3D".into());
+    }
     let (login, hosts) = server.split_at(server.rfind('@').map_or(0, |at| at + 1));
     let first_host = hosts.split(',').next().unwrap_or_default();
     let with_first_host = format!("{scheme}://{login}{first_host}{rest}");
@@ -276,8 +287,9 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
             .split(", ")
             .any(|known| known == name)
         {
-            // Hide a name that contains `@`, because it may be a part of the password.
-            let shown = if name.contains('@') { "" } else { &*name };
+            // Hide a name that may be a part of the password.
+            let is_hidden = name.contains('@') || has_words_or_settings(text);
+            let shown = if is_hidden { "" } else { &*name };
             return Err(format!(
                 "the parameter `{shown}` is unknown (supported: {KNOWN_MYSQL_URL_PARAMETERS})"
             ));

@@ -71,6 +71,7 @@ async fn no_command_shows_a_secret() {
         (&["residents", "release"], 1),
         (&["health", "--bind", "127.0.0.1:1"], 1),
         (&["serve", "--queue", "0"], 2),
+        (&["config", "--redis-host", &nodes.replace("me:", "")], 2),
         // An argument in the wrong place.
         (&["serve", &database], 2),
         (&["serve", "--database", &nodes], 2),

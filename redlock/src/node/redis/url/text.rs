@@ -76,9 +76,11 @@ pub(super) fn has_words_after_address(url: &str) -> bool {
     };
     let place = first.rsplit('@').next().unwrap_or(first);
     let hosts = place.split('/').next().unwrap_or(place);
-    // A password and the path of a socket may have spaces, so there only a flag counts.
-    let may_have_spaces = others.contains('@') || hosts.is_empty();
-    let has_word = !may_have_spaces && others.trim_start().starts_with(char::is_alphanumeric);
+    // A password and the folders of a socket may have spaces, so there only a flag counts.
+    let may_have_spaces = others.contains('@') || (hosts.is_empty() && !place.contains(".sock"));
+    let is_rest_of_url = |word: &str| word.starts_with([':', ',', '/', '#']);
+    let next_word = others.split_whitespace().next();
+    let has_word = !may_have_spaces && !next_word.is_none_or(is_rest_of_url);
     (hosts.is_empty() || is_address_list(hosts)) && (has_word || is_command_line(others))
 }
 
@@ -135,7 +137,8 @@ pub(super) fn masked(url: &str) -> String {
     {
         return format!("{scheme}***");
     }
-    let (visible, hidden) = place.split_at(visible_length(scheme, login, place));
+    let start = mistyped_scheme_length(place);
+    let (visible, hidden) = place.split_at(start + visible_length(scheme, login, &place[start..]));
     let login = if login.is_empty() { "" } else { "***@" };
     let hidden = match hidden.trim_end().chars().next() {
         None => String::new(),
@@ -155,6 +158,19 @@ fn may_end_within_secret(scheme: &str, login: &str) -> bool {
         || after_separator.contains('=')
         || login.to_ascii_lowercase().contains("password=")
         || (scheme.is_empty() && user.contains(['=', '"']))
+}
+
+/// The length of `place` up to the end of a scheme that lacks a slash or its colon, as in `redis:/`
+/// and `a,redis//`. Zero if there is none.
+fn mistyped_scheme_length(place: &str) -> usize {
+    let (before, after) = place.split_once('/').unwrap_or_default();
+    let last = before.rsplit(',').next().unwrap_or(before);
+    let is_scheme = last.starts_with("redis") && (last.ends_with(':') || after.starts_with('/'));
+    if is_scheme && is_address_list(&before.replace('+', "")) {
+        place.len() - after.trim_start_matches('/').len()
+    } else {
+        0
+    }
 }
 
 /// The length of the hosts and the path at the start of `place`, the part of a URL after its login.

@@ -190,7 +190,7 @@ impl Connector {
     ) -> Result<Value, NodeError> {
         let command = cluster::slots_command();
         let response = connection.send_packed_command(&command).await;
-        let response = response.inspect(|_| self.dialer.confirm_scheme());
+        let response = response.inspect(|_| self.dialer.confirm_scheme(ServerRole::ClusterHost));
         let response = response.and_then(Value::extract_error);
         response.map_err(|error| self.connect_error(&error))
     }

@@ -101,6 +101,9 @@ fn errors_for_malformed_database_urls_never_show_the_password() {
         "mysql://me:secret@host/d?ssl-mode=secret",
         "mysql://me:secret==@host",
         "mysql://host -psecret",
+        "mysql://host/d -psecret",
+        "mysql://host/d;password=secret",
+        "mysql://host/d?tls -psecret",
         "sqlite:host.db?key=secret",
     ] {
         let message = error(text);

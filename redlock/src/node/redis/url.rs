@@ -1,5 +1,6 @@
 //! Parses node URLs, and derives node names that contain no secrets.
 
+mod masking;
 mod parameters;
 #[cfg(any(feature = "cluster", feature = "sentinel"))]
 mod parts;
@@ -11,8 +12,10 @@ mod text;
 use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo};
 use url::{Position, Url};
 
-pub use self::text::{has_tls, mask_urls, split_urls};
-use self::text::{has_words_after_address, is_unambiguous_address_list, keep_tls, masked, scheme};
+pub use self::masking::mask_urls;
+use self::masking::masked;
+pub use self::text::{has_tls, split_urls};
+use self::text::{has_words_after_address, is_unambiguous_address_list, keep_tls, scheme};
 use crate::error::ConfigError;
 use crate::protocol::resource::truncate_for_message;
 
@@ -95,7 +98,8 @@ impl ClusterUrl {
 pub(super) fn reject_further_words(url: &str) -> Result<(), ConfigError> {
     if scheme(url).is_some() && has_words_after_address(url) {
         let reason = format!(
-            "further words follow the address; encode any space that belongs to the URL as %20, and {}",
+            "further words follow the address; encode any space that belongs to the URL as %20, \
+             and {}",
             providers::URL_PER_NODE_ADVICE
         );
         return Err(invalid_url(url, reason));

@@ -80,10 +80,8 @@ impl SubtotalFinder {
             !shared.contains(label) && self.votes.get(label).is_some_and(|votes| *votes >= 0)
         };
         let with_label = |part: &PartClaim| {
-            Some((
-                part.line,
-                *self.labels_of(part).iter().find(marks_subtotals)?,
-            ))
+            let label = self.labels_of(part).iter().find(marks_subtotals)?;
+            Some((part.line, *label))
         };
         let mut subtotals = HashMap::from_iter(parts.iter().filter_map(with_label));
         if subtotals.len() == parts.len() {
@@ -97,10 +95,7 @@ impl SubtotalFinder {
     pub(super) fn doubtful_rows(&self, parts: &[PartClaim]) -> Vec<(u64, Option<Label>)> {
         let mut sparse = rows_above_minimum(parts, |part| part.detail.empty_cells);
         // A single shelf has only one subtotal at each level of a table.
-        let is_on_same_level =
-            |pair: &[PartClaim]| pair[0].detail.empty_cells == pair[1].detail.empty_cells;
-        let has_too_many =
-            sparse.len() + 1 == parts.len() && sparse.windows(2).any(is_on_same_level);
+        let has_too_many = sparse.len() + 1 == parts.len() && level_count(&sparse) < sparse.len();
         if has_too_many || !are_subtotals(&sparse, parts) {
             // Some of these rows are shelves without a name, but one may still be the total.
             let all = sum(parts);
@@ -170,6 +165,12 @@ fn are_subtotals(rows: &[PartClaim], record: &[PartClaim]) -> bool {
         && (1..)
             .take(rows.len())
             .any(|levels| together == levels * rest)
+}
+
+/// The number of levels in a table, which differ in how many cells they leave empty.
+fn level_count(rows: &[PartClaim]) -> usize {
+    let levels: HashSet<_> = rows.iter().map(|row| row.detail.empty_cells).collect();
+    levels.len()
 }
 
 fn sum(parts: &[PartClaim]) -> i128 {

@@ -313,9 +313,9 @@ impl<'a> RowCells<'a> {
             return Ok(id);
         }
         if position.is_some() && text.is_empty() {
-            let cause = "no warehouse; delete the row if it is a subtotal, or else fill it in, even \
-                if the row above has the same one. If all such rows are in one warehouse, set a \
-                default, as in --warehouse 0";
+            let cause = "no warehouse; delete the row if it is a subtotal, or else fill it in, \
+                even if the row above has the same one. If all such rows are in one warehouse, set \
+                a default, as in --warehouse 0";
             return Err(self.cell_problem(position, cause));
         }
         if self.is_unnumbered(text) && sums::is_subtotal_label(text) {

@@ -196,7 +196,8 @@ impl<'a> IdentifierColumnSearch<'a> {
     pub(super) fn into_advice(self) -> String {
         if self.has_named_row {
             return "delete it if it is a subtotal, or else fill in its SKU, even if the row above \
-                has the same one. If such rows are other items, you can skip them with --skip-invalid"
+                has the same one. If such rows are other items, you can skip them with \
+                --skip-invalid"
                 .into();
         }
         let advice = "no row has one, so fill in a SKU for each item";

@@ -264,7 +264,8 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
             .skip(1)
             .any(|word| word.starts_with('-'))
     {
-        return Err("a flag or setting follows the database; in its name, write a space as %20 and = as %3D".into());
+        let advice = "in its name, write a space as %20 and = as %3D";
+        return Err(format!("a flag or setting follows the database; {advice}"));
     }
     let (login, hosts) = server.split_at(server.rfind('@').map_or(0, |at| at + 1));
     let first_host = hosts.split(',').next().unwrap_or_default();

@@ -1,6 +1,7 @@
 //! Advice for the addresses that providers hand out in place of a Redis URL.
 
-use super::text::{asks_for_tls, is_command_line, masked, scheme, split_host_and_port};
+use super::masking::masked;
+use super::text::{asks_for_tls, is_command_line, scheme, split_host_and_port};
 use super::{MISSING_COMMA_MESSAGE, PERCENT_ENCODING_ADVICE};
 
 /// The advice for text that may have the addresses of several nodes.

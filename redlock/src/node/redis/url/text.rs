@@ -1,9 +1,7 @@
-//! Works on URLs as plain text, which may be invalid: splits lists of URLs, and masks anything that
-//! may be a secret.
+//! Works on URLs as plain text, which may be invalid: splits lists of URLs, and recognises
+//! their parts.
 
 use std::net::Ipv6Addr;
-
-use crate::protocol::resource::truncate_for_message;
 
 /// Splits a comma-separated list of URLs. A comma only separates if a new URL starts after it, so
 /// commas in a password or between a cluster's hosts are kept.
@@ -19,17 +17,6 @@ pub fn split_urls(list: &str) -> Vec<&str> {
     }
     urls.push(list[start..].trim());
     urls
-}
-
-/// Returns a list of URLs in a form that is safe for messages, with users, passwords and parameters
-/// masked.
-#[must_use]
-pub fn mask_urls(list: &str) -> String {
-    split_urls(list)
-        .into_iter()
-        .map(masked)
-        .collect::<Vec<_>>()
-        .join(",")
 }
 
 /// Whether the scheme of `url` asks for TLS.
@@ -112,7 +99,7 @@ pub(super) fn split_host_and_port(address: &str) -> Option<(&str, Option<&str>)>
 }
 
 /// Whether `text` is a `host[:port]` or a comma-separated list of them.
-fn is_address_list(text: &str) -> bool {
+pub(super) fn is_address_list(text: &str) -> bool {
     let is_name = |host: &str| !host.starts_with('-') && host.parse::<u16>().is_err();
     let is_address =
         |address: &str| split_host_and_port(address).is_some_and(|(host, _)| is_name(host));
@@ -124,87 +111,6 @@ fn is_address_list(text: &str) -> bool {
 pub(super) fn is_unambiguous_address_list(text: &str) -> bool {
     let has_port = |address: &str| Some(split_host_and_port(address.trim())?.1.is_some());
     is_address_list(text) && text.split(',').map(has_port).is_sorted()
-}
-
-/// Returns `url` with only its scheme, hosts, ports and path visible, as far as they are well
-/// formed. Text that cannot be a URL is not shown at all.
-pub(super) fn masked(url: &str) -> String {
-    let (scheme, rest) = url.split_at(scheme(url).map_or(0, |scheme| scheme.len() + 3));
-    let (login, place) = rest.split_at(rest.rfind('@').map_or(0, |at| at + 1));
-    let has_several_words = scheme.is_empty() && rest.trim().contains(char::is_whitespace);
-    if (has_several_words && !is_unambiguous_address_list(rest))
-        || may_end_within_secret(scheme, login)
-    {
-        return format!("{scheme}***");
-    }
-    let start = mistyped_scheme_length(place);
-    let (visible, hidden) = place.split_at(start + visible_length(scheme, login, &place[start..]));
-    let login = if login.is_empty() { "" } else { "***@" };
-    let hidden = match hidden.trim_end().chars().next() {
-        None => String::new(),
-        Some(mark) if "?#/:=,;&".contains(mark) => format!("{mark}***"),
-        Some(_) if visible.is_empty() => "***".to_owned(),
-        Some(_) => " ***".to_owned(),
-    };
-    truncate_for_message(&format!("{scheme}{login}{visible}{hidden}"))
-}
-
-/// Whether the `@` at the end of `login` may be inside the value of a flag or a parameter, so that
-/// the text after it is secret too.
-fn may_end_within_secret(scheme: &str, login: &str) -> bool {
-    let after_separator = login.split_once(['?', ',', ';', '&']).unwrap_or_default().1;
-    let (user, _) = login.split_once(':').unwrap_or((login, ""));
-    login.contains(char::is_whitespace)
-        || after_separator.contains('=')
-        || login.to_ascii_lowercase().contains("password=")
-        || (scheme.is_empty() && user.contains(['=', '"']))
-}
-
-/// The length of `place` up to the end of a scheme that lacks a slash or its colon, as in `redis:/`
-/// and `a,redis//`. Zero if there is none.
-fn mistyped_scheme_length(place: &str) -> usize {
-    let (before, after) = place.split_once('/').unwrap_or_default();
-    let last = before.rsplit(',').next().unwrap_or(before);
-    let is_scheme = last.starts_with("redis") && (last.ends_with(':') || after.starts_with('/'));
-    if is_scheme && is_address_list(&before.replace('+', "")) {
-        place.len() - after.trim_start_matches('/').len()
-    } else {
-        0
-    }
-}
-
-/// The length of the hosts and the path at the start of `place`, the part of a URL after its login.
-fn visible_length(scheme: &str, login: &str, place: &str) -> usize {
-    let length_before = |text: &str, marks: &str| {
-        let is_end = |c: char| c.is_whitespace() || marks.contains(c);
-        text.find(is_end).unwrap_or(text.len())
-    };
-    let (hosts, rest) = place.split_at(place.find(['/', '?', '#']).unwrap_or(place.len()));
-    let takes_several_hosts = scheme.contains('+') && !login.is_empty();
-    let is_well_formed = hosts.is_empty()
-        || is_unambiguous_address_list(hosts)
-        || (takes_several_hosts && is_address_list(hosts));
-    if !is_well_formed {
-        // Show only the first host. Without a login, a malformed port may be a password.
-        let marks = if login.is_empty() { ":=,;&" } else { "=,;&" };
-        let first_word = &hosts[..length_before(hosts, "")];
-        let host = &hosts[..length_before(hosts, marks)];
-        return if is_unambiguous_address_list(first_word) {
-            first_word.len()
-        } else if !scheme.is_empty() || !login.is_empty() || is_address_list(host) {
-            host.len()
-        } else {
-            0
-        };
-    }
-    if hosts.is_empty() || scheme.to_ascii_lowercase().contains("sentinel") {
-        return hosts.len() + length_before(rest, "?#:=,;&");
-    }
-    let path = &rest[..length_before(rest, "?#")];
-    let is_database = path
-        .bytes()
-        .all(|byte| byte == b'/' || byte.is_ascii_digit());
-    hosts.len() + if is_database { path.len() } else { 0 }
 }
 
 #[cfg(test)]
@@ -233,23 +139,5 @@ mod tests {
                 "redis://e"
             ]
         );
-    }
-
-    #[test]
-    fn masking_a_url_list_hides_credentials_and_query_parameters() {
-        for (list, shown) in [
-            ("redis://h:1,,", "redis://h:1,,"),
-            ("redis://me:12,cret", "redis://me:***"),
-            (
-                "redis://:a,b@h:1,rediss://me:c@i/2",
-                "redis://***@h:1,rediss://***@i/2",
-            ),
-            (
-                "redis+sentinel://h:1,[::1]:2/locks?sentinel_password=a,,b",
-                "redis+sentinel://h:1,[::1]:2/locks?***",
-            ),
-        ] {
-            assert_eq!(mask_urls(list), shown);
-        }
     }
 }

@@ -20,7 +20,7 @@ impl RowCells<'_> {
         word.filter(|_| !has_id)
     }
 
-    /// The number of empty cells, without that of a missing SKU or id.
+    /// How many cells are empty. A missing SKU or id does not count.
     pub(in crate::files::read) fn empty_cell_count(&self) -> usize {
         let empty = self.cells.iter().filter(|cell| cell.is_empty()).count();
         empty.saturating_sub(usize::from(!self.has_sku_or_variant_id()))

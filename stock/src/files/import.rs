@@ -200,6 +200,9 @@ impl<'a> Import<'a> {
         if let Some(units) = self.survey.repeats.held_back.get(&entry.line) {
             resolved.row.held_back.clone_from(units);
         }
+        if let Some(&product_id) = self.survey.repeats.products.get(&entry.line) {
+            resolved.row.product_id = Some(product_id);
+        }
         if let Some(delivery) = &self.file.options.add {
             return Ok(booked.decide(resolved, delivery, columns));
         }

@@ -8,7 +8,7 @@ use std::ops::Add;
 use super::batches::ResolvedRow;
 use super::claims::{LineClaim, LineClaims};
 use super::subtotals::{Part, SubtotalFinder};
-use crate::domain::operation::Quantity;
+use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
 use crate::files::error::RowProblem;
 use crate::files::read::columns::{ColumnRole, Columns};
@@ -42,6 +42,9 @@ pub(super) struct Repeats {
     pub(super) doubtful: HashMap<u64, Option<Label>>,
     /// The units held back by a row, and by all other rows that it represents.
     pub(super) held_back: HashMap<u64, Vec<HeldBackUnits>>,
+    /// If the import regroups: for a row that creates a record without naming its product, the
+    /// product that other rows give the variant.
+    pub(super) products: HashMap<u64, Id>,
 }
 
 impl Repeats {
@@ -76,6 +79,23 @@ impl Repeats {
         }
         relations.extend(find_contradictions(parts, ColumnRole::ProductId));
         self.move_held_back_units_to_first_row(parts);
+    }
+
+    /// Gives a variant's product to its rows that name none, unless its other rows disagree.
+    fn share_product(&mut self, claims: &[LineClaim<Option<Id>>]) {
+        let (named, unnamed): (Vec<_>, Vec<_>) = claims
+            .iter()
+            .copied()
+            .partition(|claim| claim.detail.is_some());
+        let Some(product_id) = named.first().and_then(|claim| claim.detail) else {
+            return;
+        };
+        let contradictions = find_contradictions(&named, ColumnRole::ProductId);
+        if contradictions.is_empty() {
+            let products = unnamed.iter().map(|claim| (claim.line, product_id));
+            self.products.extend(products);
+        }
+        self.relations.extend(contradictions);
     }
 
     fn move_held_back_units_to_first_row<T>(&mut self, rows: &[LineClaim<T>]) {
@@ -157,8 +177,8 @@ pub(super) struct RepeatFinder {
     held_back: HashMap<u64, Vec<HeldBackUnits>>,
     variants_of_new_skus: LineClaims,
     new_skus_of_variants: LineClaims,
-    /// Empty unless the import regroups.
-    products_of_variants: LineClaims,
+    /// Empty unless the import regroups. A row without a product is here if it creates a record.
+    products_of_variants: LineClaims<Option<Id>>,
     /// The hashes of the SKUs that were new in an earlier row. Empty unless the rows are added up.
     new_skus: HashSet<u64>,
 }
@@ -174,9 +194,9 @@ impl RepeatFinder {
         };
         let variant_id = new_sku.map_or(resolved.variant_id, |_| row.name.variant_id);
         let variant = variant_id.ok_or(&row.name.sku);
-        if file.options.regroup && row.product_id.is_some() {
+        if file.options.regroup && (row.product_id.is_some() || resolved.record.is_none()) {
             self.products_of_variants
-                .add(row.line, variant, row.product_id, ());
+                .add(row.line, variant, row.product_id, row.product_id);
         }
         if !row.has_quantity_or_expected() {
             return;
@@ -246,10 +266,10 @@ impl RepeatFinder {
             let counted = repeats.set_subtotals_aside(parts, &self.subtotals);
             repeats.add_up(&counted, columns);
         }
-        let relations = &mut repeats.relations;
         for claims in self.products_of_variants.by_subject() {
-            relations.extend(find_contradictions(claims, ColumnRole::ProductId));
+            repeats.share_product(claims);
         }
+        let relations = &mut repeats.relations;
         for claims in self.variants_of_new_skus.by_subject() {
             relations.extend(find_contradictions(claims, ColumnRole::VariantId));
         }

@@ -167,6 +167,7 @@ async fn a_row_keeps_its_verdict_after_an_earlier_batch_has_changed_its_item() {
     }
     for rows in [
         "CAP,,0,7,5\nCAP,,1,7,5",
+        "HAT,,0,,5\nHAT,,0,7,",
         "PEN,3,0,,5\nINK,3,0,3,\nPEN,5,0,5,",
     ] {
         let text = format!("sku,variant_id,warehouse,product_id,qty\n{rows}\n");

@@ -112,3 +112,13 @@ async fn an_import_without_quantities_does_not_suggest_the_absent_flag() {
     let said = shop.apply_with("sku,product_id\nA,7\n", &REGROUP).await;
     assert!(!said.is_clean().out.contains("--absent"), "{said:?}");
 }
+
+#[tokio::test]
+async fn a_regrouping_import_creates_a_record_with_the_product_from_another_row() {
+    for rows in ["MUG,,5\nMUG,7,", "MUG,7,\nMUG,,5"] {
+        let (shop, file) = (Shop::sqlite(), format!("sku,product_id,qty\n{rows}\n"));
+        shop.apply_with(file, &["--regroup"]).await.is_clean();
+        let export = shop.export().await;
+        assert!(export.ends_with(",0,7,5,5,0,0,\n"), "{export}");
+    }
+}

@@ -9,6 +9,7 @@ pub(crate) mod list;
 pub(crate) mod lock_state;
 pub(crate) mod preflight;
 pub(crate) mod votes;
+mod warnings;
 pub(crate) mod watch;
 
 use std::fmt;

@@ -1,18 +1,18 @@
 //! Checks the state of every node before a lock needs it, and warns about problems.
 
+mod display;
 mod trial;
 
-use std::fmt;
 use std::time::Duration;
 
 use self::trial::{InfoResult, TrialLock, TrialResult};
 use super::Redlock;
 use super::votes::Votes;
 use crate::background::with_timers;
-use crate::error::{Cause, FailureKind, NodeFailure, format_duration, join_reasons};
+use crate::error::{Cause, FailureKind, NodeFailure};
 use crate::node::{
-    CLUSTER_WITHOUT_INFO_WARNING, LongCountersReason, MIN_SAFE_DOWN_AFTER, NodeInfo, NodeStatus,
-    Reply, Request, Role, UNVERIFIED_CERTIFICATE_WARNING, WarningKind,
+    CLUSTER_WITHOUT_INFO_WARNING, LongCountersReason, NodeInfo, NodeStatus, Reply, Request,
+    UNVERIFIED_CERTIFICATE_WARNING, WarningKind,
 };
 use crate::protocol::limits::CONNECT_GRACE_PERIOD;
 use crate::round::WaitUntil;
@@ -69,35 +69,6 @@ impl Preflight {
     #[doc(hidden)]
     pub fn has_sharding_proxy(&self) -> bool {
         self.nodes.iter().any(|node| node.is_sharding_proxy)
-    }
-
-    /// Returns one line for each node that keeps long counters, and for each one whose Sentinels
-    /// fail over too soon.
-    #[doc(hidden)]
-    pub fn notes(&self) -> impl Iterator<Item = String> {
-        self.nodes.iter().flat_map(|node| {
-            let notes = [
-                node.long_counters.clone(),
-                node.short_down_after.map(short_down_after_note),
-            ];
-            let notes = notes.into_iter().flatten();
-            notes.map(|note| format!("note: {}: {note}", node.node))
-        })
-    }
-
-    /// Joins all warnings into one line, grouping the nodes that have the same problem.
-    #[doc(hidden)]
-    pub fn joined_warnings(&self) -> String {
-        let mut problems = Vec::new();
-        for node in &self.nodes {
-            problems.extend(node.problems.iter().map(|problem| (&node.node, problem)));
-        }
-        let mut parts = Vec::new();
-        if !problems.is_empty() {
-            parts.push(join_reasons(problems));
-        }
-        parts.extend(even_node_count_warning(self.nodes.len()));
-        parts.join("; ")
     }
 
     /// Counts the nodes that vote.
@@ -256,38 +227,6 @@ impl Redlock {
     }
 }
 
-// These methods exist for the `redlock` command, which has no log in which the holder of a lock
-// would see such warnings. They are hidden, and may change.
-#[doc(hidden)]
-impl Redlock {
-    /// Returns the warnings about conditions that could let another client get the same lock. Does
-    /// not send a request.
-    pub fn exclusion_warnings(&self) -> Vec<String> {
-        let nodes = &self.shared.nodes;
-        let mut found = Vec::new();
-        for (node, status) in nodes.names().zip(nodes.statuses()) {
-            let warnings = status.warnings().iter();
-            let urgent = warnings.filter(|warning| warning.may_allow_second_holder());
-            found.extend(urgent.map(|warning| format!("{node}: {}", warning.text)));
-        }
-        found
-    }
-
-    /// Returns a warning for each node whose memory policy evicts keys. Nodes that do not respond
-    /// within `limit` are skipped.
-    pub async fn eviction_warnings(&self, limit: Duration) -> Vec<String> {
-        let nodes = &self.shared.nodes;
-        let max_ttl = Some(nodes.limits.max_ttl);
-        let round = nodes.start_round(|_| Some(Request::Info { max_ttl }));
-        let snapshot = nodes.wait_for_all(&round, limit).await;
-        let warning = |(node, reply)| match reply {
-            Ok(Reply::Info(Some(info))) => Some(format!("{node}: {}", info.eviction_problem()?)),
-            _ => None,
-        };
-        snapshot.replies(nodes).filter_map(warning).collect()
-    }
-}
-
 /// Everything that the check has found out about one node.
 struct NodeFindings {
     report: InfoResult,
@@ -346,95 +285,4 @@ fn long_lived_counters_note(reason: LongCountersReason) -> String {
         "the node keeps long counters, because {reason}. Each name takes up memory for 24 hours, \
          so if you lock many names, set a shorter remember_tokens"
     )
-}
-
-fn short_down_after_note(down_after: Duration) -> String {
-    format!(
-        "down-after-milliseconds is {}, so a lock can get two holders if a machine is cut off \
-         together with its clients; set it to {} or more",
-        down_after.as_millis(),
-        MIN_SAFE_DOWN_AFTER.as_millis()
-    )
-}
-
-impl fmt::Display for Preflight {
-    /// Writes one line per node, then the warnings and notes, then the problems that this check
-    /// cannot detect.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for node in &self.nodes {
-            writeln!(f, "{node}")?;
-        }
-        for warning in &self.warnings {
-            writeln!(f, "warning: {warning}")?;
-        }
-        for note in self.notes() {
-            writeln!(f, "{note}")?;
-        }
-        f.write_str(
-            "this check cannot detect: FLUSHALL, a failover behind one address, a proxy that routes \
-             by key prefix or keeps connections open across a restart, or a clock change between \
-             a restart and the client's first contact",
-        )
-    }
-}
-
-impl fmt::Display for NodePreflight {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.info {
-            Err(failure) => return failure.fmt(f),
-            Ok(None) => write!(f, "{}: up, without INFO", self.node)?,
-            Ok(Some(info)) => {
-                write!(
-                    f,
-                    "{}: {}",
-                    self.node,
-                    if info.role == Role::Master {
-                        "master"
-                    } else {
-                        "replica"
-                    }
-                )?;
-                let known = [
-                    info.version
-                        .as_ref()
-                        .map(|version| format!("version {version}")),
-                    info.run_id
-                        .as_ref()
-                        .map(|run_id| format!("run_id {run_id}")),
-                    info.uptime_seconds.map(|seconds| format!("up {seconds} s")),
-                    Some(
-                        if info.append_only {
-                            "append-only file"
-                        } else {
-                            "no append-only file"
-                        }
-                        .to_owned(),
-                    ),
-                    info.eviction.clone(),
-                    info.used_memory
-                        .zip(info.max_memory)
-                        .map(|(used, limit)| format!("{used} of {limit} bytes used")),
-                    info.clock_ahead_ms
-                        .map(|ahead| format!("clock {ahead:+} ms")),
-                ];
-                known
-                    .into_iter()
-                    .flatten()
-                    .try_for_each(|part| write!(f, ", {part}"))?;
-            }
-        }
-        match &self.ineligible {
-            // Leave out the cause, because the warning already says whether the server was started
-            // or promoted.
-            Some(Cause::Quarantined { remaining }) => {
-                write!(
-                    f,
-                    "; does not vote for another {}",
-                    format_duration(*remaining)
-                )
-            }
-            Some(cause) => write!(f, "; does not vote: {cause}"),
-            None => Ok(()),
-        }
-    }
 }

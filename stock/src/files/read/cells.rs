@@ -2,8 +2,10 @@
 //!
 //! NOTE: a cause should not contain the value, because rows with the same cause share a message.
 
+mod delivery;
 mod groups;
 mod guesses;
+mod held_back;
 
 use std::fmt::Display;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -11,11 +13,11 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use super::columns::{ColumnRole, Columns};
 use super::file::StockFile;
 use super::number::{
-    NO_QUANTITY_WORDS, NumberError, SOLD_OUT_WORDS, has_plus_sign, is_nonzero_or_yes, is_one_of,
-    may_be_rounded, parse_negative_number, parse_whole_number,
+    NO_QUANTITY_WORDS, NumberError, SOLD_OUT_WORDS, has_plus_sign, is_one_of, may_be_rounded,
+    parse_negative_number, parse_whole_number,
 };
 use super::options::Negative;
-use super::rows::{ColumnUnits, HeldBackUnits, RecordName, Row, RowEntry, SignedUnits};
+use super::rows::{RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
 use super::sums::{self, RowsAbove};
 use super::table::{QuoteIssue, TextRow};
@@ -36,12 +38,6 @@ const NEGATIVE_PART_ERROR: &str = "a negative number; --negative zero subtracts 
 
 const PLUS_SIGN_WARNING: &str = "the import sets the stock to this number rather than adding it; \
     to book a delivery, use --add ID";
-
-const MISSING_QUANTITY_ERROR: &str = "no quantity; enter how many units have arrived, or 0";
-
-const UNREAD_SHORTFALL_COLUMN_WARNING: &str = "this column is not read. If the row's quantity includes these \
-    units, they will go on sale, so subtract them, or name another column with --column \
-    quantity=HEADER";
 
 const EMPTY_CELL_HINT: &str = "an empty cell leaves the item unchanged, and 0 means sold out";
 
@@ -215,16 +211,10 @@ impl<'a> RowCells<'a> {
                 .count()
     }
 
-    fn is_delivery(&self) -> bool {
-        self.file.options.add.is_some()
-    }
-
     fn parse_row_unless_skipped(&self) -> Result<Option<Row>, RowProblem> {
         let quantity = self.parse_quantity_at(self.position(ColumnRole::Quantity));
-        if quantity == Ok(None) && self.is_delivery() && self.has_sku_or_variant_id() {
-            return Err(
-                self.cell_problem(self.position(ColumnRole::Quantity), MISSING_QUANTITY_ERROR)
-            );
+        if quantity == Ok(None) {
+            self.check_missing_quantity()?;
         }
         let expected = self.parse_quantity_at(self.position(ColumnRole::Expected));
         if quantity == Ok(None) && expected == Ok(None) && !self.may_regroup() {
@@ -296,14 +286,6 @@ impl<'a> RowCells<'a> {
             warnings.extend(self.missing_or_damaged_warnings());
         }
         warnings
-    }
-
-    /// Warnings about the missing or damaged units of a delivery's row.
-    fn missing_or_damaged_warnings(&self) -> impl Iterator<Item = RowProblem> {
-        let positions = self.columns.shortfalls.iter().map(|at| Some(*at));
-        positions
-            .filter(|position| is_nonzero_or_yes(self.text(*position)))
-            .map(|position| self.cell_problem(position, UNREAD_SHORTFALL_COLUMN_WARNING))
     }
 
     fn warehouse(&self) -> Result<Id, RowProblem> {
@@ -409,63 +391,6 @@ impl<'a> RowCells<'a> {
             quantity: signed(ColumnRole::Quantity)?,
             expected: signed(ColumnRole::Expected)?,
         })
-    }
-
-    /// Returns `None` if the row holds back no units.
-    fn held_back_units(&self) -> Result<Option<HeldBackUnits>, RowProblem> {
-        let committed = self.open_order_units_in_quantity()?;
-        // Treat an unreadable number of unavailable (damaged or held back) units as absent. That
-        // number is used only for a warning, so it must not make the row invalid.
-        let unavailable = self
-            .first_nonzero_column(self.columns.unavailable())
-            .unwrap_or(None)
-            .or_else(|| self.units_off_sale_by_status());
-        Ok(committed.or(unavailable).map(|_| HeldBackUnits {
-            line: self.line,
-            committed,
-            unavailable,
-        }))
-    }
-
-    /// The whole quantity, if the row's status says that it is not for sale.
-    fn units_off_sale_by_status(&self) -> Option<ColumnUnits> {
-        let position = self.columns.sale_status?;
-        let units = self.readable_quantity()?.get();
-        let is_off_sale = self.parse_number_at(Some(position)) == Ok(0);
-        (is_off_sale && units > 0).then_some(ColumnUnits { position, units })
-    }
-
-    /// The units of open orders that the quantity includes.
-    fn open_order_units_in_quantity(&self) -> Result<Option<ColumnUnits>, RowProblem> {
-        let units = self.first_nonzero_column(self.columns.open_order_positions())?;
-        Ok(units.filter(|_| !self.quantity_excludes_open_orders()))
-    }
-
-    /// Whether the row's own figures show that its quantity already excludes open orders, as with
-    /// 10 on hand, 2 reserved and a quantity of 8.
-    fn quantity_excludes_open_orders(&self) -> bool {
-        let units = |position| Some(self.parse_quantity_at(Some(position)).ok()??.get());
-        let Some(on_hand) = self.columns.on_hand.and_then(units) else {
-            return false;
-        };
-        let ordered = self
-            .columns
-            .open_order_positions()
-            .iter()
-            .copied()
-            .filter_map(units);
-        let free = ordered.fold(on_hand, u64::saturating_sub);
-        self.readable_quantity().map(Quantity::get) == Some(free)
-    }
-
-    /// The first of these columns that has any units.
-    fn first_nonzero_column(&self, positions: &[usize]) -> Result<Option<ColumnUnits>, RowProblem> {
-        for &position in positions {
-            if let Some(units @ 1..) = self.parse_quantity_at(Some(position))?.map(Quantity::get) {
-                return Ok(Some(ColumnUnits { position, units }));
-            }
-        }
-        Ok(None)
     }
 
     fn parse_number_at(&self, position: Option<usize>) -> Result<u64, NumberError> {

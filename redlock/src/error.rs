@@ -10,7 +10,8 @@ pub use self::config::ConfigError;
 pub(crate) use self::node::FailureKind;
 pub use self::node::{Cause, NodeError, NodeFailure, join_failures, join_reasons};
 use crate::protocol::limits::TtlProblem;
-use crate::protocol::resource::{InvalidName, MAX_NAME_BYTES, MAX_READERS, default_owner};
+use crate::protocol::lock_value::default_owner;
+use crate::protocol::resource::{InvalidName, MAX_NAME_BYTES, MAX_READERS};
 
 /// The setting that turns the restart guard off, as messages name it.
 pub(crate) const RESTART_GUARD_OFF_SETTING: &str = "RestartGuard::Off";

@@ -28,7 +28,8 @@ use crate::background;
 use crate::error::{Cause, LockError, NodeError, NodeFailure, ReleaseError, RunError};
 use crate::lease::Lease;
 use crate::protocol::limits::Access;
-use crate::protocol::resource::{Resource, truncate_for_message};
+use crate::protocol::resource::Resource;
+use crate::protocol::truncation::truncate_for_message;
 use crate::shared::Shared;
 
 /// A request for a lock. After setting its options, either await it to get a [`Guard`], or call

@@ -39,9 +39,9 @@ pub use crate::error::NodeError;
 use crate::error::{Cause, FailureKind};
 #[doc(hidden)]
 pub use crate::error::{hint_for_tests, join_failures, join_reasons};
-pub use crate::protocol::resource::Claim;
 #[doc(hidden)]
-pub use crate::protocol::resource::holder_in_words;
+pub use crate::protocol::lock_value::holder_in_words;
+pub use crate::protocol::resource::Claim;
 
 /// One independent lock server.
 ///

@@ -19,8 +19,8 @@ use crate::error::{Cause, NodeError, NodeFailure};
 use crate::failpoint::planted;
 use crate::node::{Recipient, Reply, Response};
 use crate::protocol::fencing::FencingToken;
+use crate::protocol::lock_value::holder_id;
 use crate::protocol::quorum::{Tally, VoteOutcome, quorum};
-use crate::protocol::resource::holder_id;
 
 /// The point up to which a caller waits for a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,7 +16,8 @@ use super::trying::{FailedChoice, error_to_report, retry_ties};
 use super::waiting::wait_for_any_choice;
 use crate::clock::Moment;
 use crate::error::LockError;
-use crate::protocol::resource::{InvalidName, Resource, truncate_for_message};
+use crate::protocol::resource::{InvalidName, Resource};
+use crate::protocol::truncation::truncate_for_message;
 use crate::round::nodes::Nodes;
 use crate::shared::Shared;
 

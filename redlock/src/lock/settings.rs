@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::error::LockError;
 use crate::protocol::fencing::MAX_FENCE_FLOOR;
 use crate::protocol::limits::{Access, Limits, LockOptions, TtlProblem};
-use crate::protocol::resource::format_owner_if_invalid;
+use crate::protocol::lock_value::format_owner_if_invalid;
 use crate::round::tie::MAX_TIE_RETRIES_WITHOUT_WAIT;
 
 /// The settings of one lock request.

@@ -10,11 +10,10 @@ use crate::manager::Redlock;
 use crate::node::redis::{RedisNode, split_urls};
 use crate::node::{Node, Peers};
 use crate::protocol::limits::{DEFAULT_TTL, Limits};
-use crate::protocol::resource::{
-    MAX_NAME_BYTES, default_owner, format_owner_if_invalid, reserved_key_error,
-    truncate_for_message,
-};
+use crate::protocol::lock_value::{default_owner, format_owner_if_invalid};
+use crate::protocol::resource::{MAX_NAME_BYTES, reserved_key_error};
 use crate::protocol::restart::RestartGuard;
+use crate::protocol::truncation::truncate_for_message;
 use crate::rng::Rng;
 use crate::round::nodes::Nodes;
 use crate::shared::Shared;

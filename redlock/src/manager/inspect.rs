@@ -9,8 +9,9 @@ use crate::background::with_timers;
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::CONNECT_GRACE_PERIOD;
+use crate::protocol::lock_value::{SHARED_LOCK_PREFIX, holder_id, owner_of};
 use crate::protocol::quorum::{quorum, value_on_quorum};
-use crate::protocol::resource::{Resource, SHARED_LOCK_PREFIX, holder_id, owner_of};
+use crate::protocol::resource::Resource;
 use crate::round::nodes::Nodes;
 use crate::round::{RoundSnapshot, WaitUntil};
 

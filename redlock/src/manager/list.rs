@@ -12,7 +12,8 @@ use super::lock_state::LockState;
 use crate::background::with_timers;
 use crate::error::{ListError, NodeFailure};
 use crate::protocol::limits::CONNECT_GRACE_PERIOD;
-use crate::protocol::resource::{MAX_NAME_BYTES, truncate_for_message};
+use crate::protocol::resource::MAX_NAME_BYTES;
+use crate::protocol::truncation::truncate_for_message;
 use crate::round::nodes::Nodes;
 
 /// How many locks to read at a time. The reads are sent in one call, which a node handles in less

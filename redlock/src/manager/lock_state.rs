@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::inspect::{Inspection, NodeInspection, NodeState};
 use crate::error::{Cause, NodeError, NodeFailure, join_failures};
 use crate::node::Request;
+use crate::protocol::lock_value::{holder_id, holder_in_words, owner_of};
 use crate::protocol::quorum::{VoteOutcome, quorum};
-use crate::protocol::resource::{holder_id, holder_in_words, owner_of};
 use crate::round::WaitUntil;
 use crate::round::nodes::Nodes;
 

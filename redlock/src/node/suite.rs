@@ -13,7 +13,8 @@ use tokio::sync::oneshot;
 use crate::error::{Cause, NodeError};
 use crate::node::{KeyState, Node, Reply, Request, Responder, Role};
 use crate::protocol::fencing::FencingToken;
-use crate::protocol::resource::{Claim, new_lock_value};
+use crate::protocol::lock_value::new_lock_value;
+use crate::protocol::resource::Claim;
 
 const TTL: Duration = Duration::from_secs(30);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);

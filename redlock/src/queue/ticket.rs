@@ -15,7 +15,7 @@ use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
 use crate::protocol::limits::{Access, LockOptions};
-use crate::protocol::resource::owner_of;
+use crate::protocol::lock_value::owner_of;
 
 /// How often a waiting task checks whether it is its turn. These checks also show the tasks behind
 /// it that its future is still being polled.

@@ -6,8 +6,9 @@ use std::time::Duration;
 use super::RoundSnapshot;
 use super::nodes::Nodes;
 use crate::node::{KeyState, Reply, Response};
+use crate::protocol::lock_value::{SHARED_LOCK_PREFIX, holder_id};
 use crate::protocol::quorum::{VoteOutcome, value_on_quorum};
-use crate::protocol::resource::{Claim, SHARED_LOCK_PREFIX, holder_id};
+use crate::protocol::resource::Claim;
 use crate::rng::Rng;
 
 /// How many times a request that does not wait retries after a tie.

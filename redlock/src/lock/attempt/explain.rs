@@ -3,8 +3,9 @@
 use super::{Attempt, AttemptContext, AttemptFailure, AttemptPlan};
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{Reply, Response};
+use crate::protocol::lock_value::{SHARED_LOCK_PREFIX, owner_of};
 use crate::protocol::quorum::value_on_quorum;
-use crate::protocol::resource::{READERS_FULL_MARKER, SHARED_LOCK_PREFIX, owner_of};
+use crate::protocol::resource::READERS_FULL_MARKER;
 use crate::round::tie::{MAX_TIE_RETRIES_WITHOUT_WAIT, Tie};
 use crate::round::{RoundSnapshot, WaitUntil};
 

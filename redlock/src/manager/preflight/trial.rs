@@ -13,7 +13,8 @@ use crate::error::{Cause, NodeError, NodeFailure};
 use crate::node::{KeyState, NodeInfo, Reply, Request, Subscriber};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::Access;
-use crate::protocol::resource::{Claim, new_lock_value};
+use crate::protocol::lock_value::new_lock_value;
+use crate::protocol::resource::Claim;
 use crate::round::RoundSnapshot;
 use crate::shared::Shared;
 

@@ -9,7 +9,7 @@ use super::backlog::{Backlog, Slot};
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::{Request, Responder, Response};
-use crate::protocol::resource::truncate_for_message;
+use crate::protocol::truncation::truncate_for_message;
 
 /// A request that is still waiting for its response.
 pub(crate) struct PendingRequest {

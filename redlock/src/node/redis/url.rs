@@ -17,7 +17,7 @@ use self::masking::masked;
 pub use self::text::{has_tls, split_urls};
 use self::text::{has_words_after_address, is_unambiguous_address_list, keep_tls, scheme};
 use crate::error::ConfigError;
-use crate::protocol::resource::truncate_for_message;
+use crate::protocol::truncation::truncate_for_message;
 
 const EXPECTED_SERVER_URL_MESSAGE: &str = "expected redis://[[user]:password@]host[:port][/db]";
 const EXPECTED_SOCKET_URL_MESSAGE: &str = "expected unix:///path[?db=number]";

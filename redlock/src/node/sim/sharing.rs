@@ -8,7 +8,8 @@ use crate::failpoint::planted;
 use crate::node::{KeyState, Reply, Request, Response};
 use crate::protocol::fencing::{FencingToken, raised_counter};
 use crate::protocol::limits::millis_rounded_up;
-use crate::protocol::resource::{Claim, MAX_READERS, READERS_FULL_MARKER, SHARED_LOCK_PREFIX};
+use crate::protocol::lock_value::SHARED_LOCK_PREFIX;
+use crate::protocol::resource::{Claim, MAX_READERS, READERS_FULL_MARKER};
 
 /// The request of a reader.
 struct ReaderRequest<'a> {

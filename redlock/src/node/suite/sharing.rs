@@ -9,7 +9,8 @@ use super::{
 };
 use crate::node::{Reply, Request};
 use crate::protocol::fencing::FencingToken;
-use crate::protocol::resource::{Claim, new_lock_value, waiting_writer_keys};
+use crate::protocol::lock_value::new_lock_value;
+use crate::protocol::resource::{Claim, waiting_writer_keys};
 
 const RELEASED: Reply = Reply::Released { listeners: 0 };
 

@@ -1,7 +1,7 @@
 //! Hides anything in a URL, or in text pasted in its place, that may be a secret.
 
 use super::text::{is_address_list, is_unambiguous_address_list, scheme, split_urls};
-use crate::protocol::resource::truncate_for_message;
+use crate::protocol::truncation::truncate_for_message;
 
 /// Returns a list of URLs in a form that is safe for messages, with users, passwords and parameters
 /// masked.

@@ -340,6 +340,8 @@ impl Attempt<'_> {
         if snapshot.tally.outcome() != VoteOutcome::Lost {
             return (snapshot, decision);
         }
+        // A lost round is decided, so its snapshot does not count silent nodes as timed out. They
+        // must count if they have had their time, either in the wait below or before this round.
         if let Some(until) = self.votes_needed_to_explain(&snapshot, plan) {
             snapshot = nodes
                 .wait_and_snapshot(round, until, limit, Duration::ZERO)
@@ -348,6 +350,7 @@ impl Attempt<'_> {
                 // Do not report an outage because of a node that is still connecting.
                 snapshot = round.snapshot(wait(WaitUntil::UsableQuorum).await);
             }
+            // Too many failures end the wait early, and then the silent nodes are not to blame.
             snapshot.has_waited = !snapshot.tally.too_many_failed();
         } else if !snapshot.tally.has_quorum_voted() && nodes.are_silent_nodes_hung(round) {
             // Take a new snapshot, because a node that has just responded must not count as hung.

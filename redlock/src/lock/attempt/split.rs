@@ -5,8 +5,8 @@
 //! that, or the same keys keep blocking it, so that only a slow node can complete a quorum.
 //!
 //! The attempt reads its request's [`TieHistory`] and returns a [`SplitDecision`], which the
-//! waiting task then records. Exclusion is not affected, because an attempt that gives up can only
-//! fail.
+//! waiting task then records. Exclusion is not affected, because giving up only ends the wait: a
+//! late grant can still make the attempt win, but only with a quorum.
 
 use std::iter::zip;
 use std::time::Duration;

@@ -312,6 +312,8 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
+    use crate::domain::request::RequestId;
+    use crate::domain::unit_of_work::Answer;
     use crate::forwarding::advertise::ListenerInfo;
     use crate::store::instances::Endpoint;
 
@@ -361,6 +363,25 @@ mod tests {
         assert!(term.as_mut().now_or_never().is_none() && !election.is_writer());
         term.await;
         assert!(resigned_at.elapsed() >= ELECTION_PAUSE_AFTER_FAILED_COMMIT);
+    }
+
+    #[test]
+    fn a_failure_to_commit_is_remembered_until_the_instance_commits_again() {
+        let success = |replayed| {
+            let answer = Answer {
+                request_id: RequestId::new("1").unwrap(),
+                records: Vec::new(),
+                replayed,
+            };
+            Ok(answer.into())
+        };
+        let outage = StoreError::Unavailable(Arc::new(sqlx::Error::PoolTimedOut));
+        let election = Election::new();
+        election.resign_if_unable_to_commit(&Err(JobError::Error(outage.into())));
+        election.resign_if_unable_to_commit(&success(true));
+        assert!(election.has_failed_to_commit(), "a replay proves no commit");
+        election.resign_if_unable_to_commit(&success(false));
+        assert!(!election.has_failed_to_commit());
     }
 
     #[tokio::test]

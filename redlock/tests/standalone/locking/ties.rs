@@ -252,6 +252,31 @@ async fn a_holder_that_looks_like_a_tie_costs_one_retry_and_is_reported_with_its
     assert!(late <= 2 * ROUND_TRIP, "{late:?} after the expiry");
 }
 
+/// The holder has the first three nodes, and a rival the fourth. The quick responses rule out a
+/// quorum, and look like a tie if the fifth node grants, or like an outage if it is dead.
+#[tokio::test(start_paused = true)]
+async fn try_lock_waits_for_the_response_that_reveals_the_holder() {
+    for (last, latencies) in [
+        (SimNode::new("free"), [10, 1, 1, 1, 1]),
+        (dead_node(), [10, 1, 1, 5, 1]),
+    ] {
+        let mut nodes = Vec::from(["a", "b", "c", "d"].map(SimNode::new));
+        let _holder = process(&nodes[..3], 7).lock("job").await.unwrap();
+        let _rival = process(&nodes[3..], 8).lock("job").await.unwrap();
+        nodes.push(last);
+        let handles = nodes.iter().zip(latencies.map(millis));
+        let handles = handles
+            .map(|(node, latency)| node.over(SimNetwork::new().latency(latency..=latency), 1));
+        let builder = handles.fold(Redlock::builder(), Builder::node);
+        let asker = builder.simulation(1).build().unwrap();
+        asker.inspect("warm-up").await;
+
+        let error = asker.try_lock("job").await.unwrap_err();
+        let message = error.to_string();
+        assert!(message.contains("process 7"), "{latencies:?}: {message}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn try_lock_retries_a_tie_four_times_within_two_seconds_and_then_claims_no_holder() {
     for (round_trip, attempts) in [(millis(2), 5..=5), (millis(300), 3..=4)] {

@@ -102,15 +102,25 @@ async fn an_import_rejects_or_warns_about_a_totals_row() {
     let rows = "title,sku,warehouse,qty\nMug,A,1,4\nPen,B,1,5\n";
     for last in [
         ",Total,,9",
+        ",Total,1,9",
         "Total:,,,9",
         ",,,9",
         "Gesamtsumme,,,9",
         "Total,9",
     ] {
         let said = Shop::sqlite().import(format!("{rows}{last}\n"), &[]).await;
-        said.has_error("invalid: line 4", "a totals row")
+        said.has_error("invalid: line 4", "the row looks like a totals row")
             .has_messages(1);
     }
+    let said = Shop::sqlite()
+        .import("variant_id,qty\n1,4\nTotal,4\n", &[])
+        .await;
+    said.has_error("invalid: line 3", "the row looks like a totals row");
+    // A row with a SKU is an item, whatever its title says.
+    let said = Shop::sqlite()
+        .import(format!("{rows}Total,C,1,-9\n"), &[])
+        .await;
+    said.has_error("invalid: line 4", "a negative number");
     let said = Shop::sqlite()
         .import(format!("{rows}Total Gym,,1,9x\n"), &[])
         .await;

@@ -128,6 +128,7 @@ mod shared;
 /// [conditions]: #a-failover-behind-sentinels
 /// [guard]: crate::operating#the-restart-guard
 /// [counters]: crate::operating#long-counters
+/// [failovers]: crate::operating#failovers
 #[cfg_attr(doc, doc = include_str!("../docs/safety.md"))]
 #[cfg_attr(doc, doc = include_str!("../docs/proofs.md"))]
 pub mod safety {}
@@ -152,7 +153,14 @@ pub mod guide {}
 /// [rustls]: crate::guide#programs-that-have-rustls-already
 /// [stays]: crate::safety#a-client-stays-with-its-cluster
 /// [conditions]: crate::safety#a-failover-behind-sentinels
+/// [other]: #other-kinds-of-node
+/// [operating]: #operating-the-nodes
+/// [counters]: #long-counters
+/// [guard]: #the-restart-guard
+/// [settings]: #persistence-and-memory
+/// [tls]: #tls
 #[cfg_attr(doc, doc = include_str!("../docs/operating.md"))]
+#[cfg_attr(doc, doc = include_str!("../docs/other-nodes.md"))]
 pub mod operating {}
 
 /// The `redlock` command: recipes, and the rules for jobs.

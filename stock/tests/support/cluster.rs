@@ -13,6 +13,7 @@ pub(crate) const ELECTION: Duration = Duration::from_secs(150);
 const PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) const MANUAL: &str = "stock/docs/clusters.md";
+pub(crate) const PAIR_MANUAL: &str = "stock/docs/semi-synchronous-pair.md";
 
 /// The set-ups of the manual.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -102,7 +103,7 @@ impl Cluster {
     async fn pair() -> Self {
         let mut servers = Vec::new();
         for id in 1..=2 {
-            let builder = settings(MANUAL, "[mariadb]").arg(format!("--server-id={id}"));
+            let builder = settings(PAIR_MANUAL, "[mariadb]").arg(format!("--server-id={id}"));
             servers.push(builder.start().await.unwrap());
         }
         run(&servers[0], &recipe("-- on the primary")).await;
@@ -200,8 +201,8 @@ async fn commits(server: &SqlServer) -> bool {
 
 /// The statements of the manual that begin with this comment.
 pub(crate) fn recipe(start: &str) -> String {
-    let manual = Document::read(MANUAL);
-    let mut blocks = manual.in_language("sql");
+    let pages = [MANUAL, PAIR_MANUAL].map(Document::read);
+    let mut blocks = pages.iter().flat_map(|page| page.in_language("sql"));
     let block = blocks.find(|block| block.text.starts_with(start));
     block.unwrap().text.clone()
 }

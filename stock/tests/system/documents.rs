@@ -5,6 +5,7 @@ use std::path::Path;
 use testkit::documents::{Document, all};
 use testkit::{Port, RedisServer, SqlServer};
 
+use crate::support::cluster::PAIR_MANUAL;
 use crate::support::program;
 
 /// Blocks other than `console`: the file, the language, and the test that runs them.
@@ -28,12 +29,14 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("stock/docs/backup.md", "sh", "restore.rs"),
     ("stock/docs/backup.md", "sql", "retention.rs"),
     ("stock/docs/clusters.md", "ini", "checks/clusters.rs"),
-    ("stock/docs/clusters.md", "sh", "checks/clusters/rebuild.rs"),
     ("stock/docs/clusters.md", "sql", "checks/clusters.rs"),
     ("stock/docs/deploying.md", "ini", "restore/replay.rs"),
     ("stock/docs/deploying.md", "nginx", "nginx.rs"),
     ("stock/docs/deploying.md", "sql", "this file"),
     ("stock/docs/files.md", "sql", "undone_import.rs"),
+    (PAIR_MANUAL, "ini", "checks/clusters.rs"),
+    (PAIR_MANUAL, "sh", "checks/clusters/rebuild.rs"),
+    (PAIR_MANUAL, "sql", "checks/clusters.rs"),
 ];
 
 /// The service runs beside the next commands. The demo is shortened. `curl` ignores the user's

@@ -10,7 +10,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::sale::Sale;
-use crate::support::cluster::{self, Cluster, Kind, MANUAL, recipe, run};
+use crate::support::cluster::{self, Cluster, Kind, PAIR_MANUAL, recipe, run};
 
 /// Enough for the rebuilt replica to reach any position that it may have copied from the primary.
 const FURTHER_COMMITS: u64 = 2_000;
@@ -27,7 +27,7 @@ mariadb-binlog() { command mariadb-binlog --no-defaults "$@"; }
 
 /// Runs the manual's shell commands with these words on the replica's machine.
 async fn shell(words: &str, primary: &SqlServer, replica: &SqlServer) -> Output {
-    let manual = Document::read(MANUAL);
+    let manual = Document::read(PAIR_MANUAL);
     let block = manual.in_language("sh").find(|it| it.text.contains(words));
     let hosts = format!("primary={} replica={}", primary.port(), replica.port());
     let commands = block

@@ -128,6 +128,7 @@ mod shared;
 /// [conditions]: #a-failover-behind-sentinels
 /// [guard]: crate::operating#the-restart-guard
 /// [counters]: crate::operating#long-counters
+/// [replace]: crate::operating#changing-a-cluster
 /// [failovers]: crate::operating#failovers
 #[cfg_attr(doc, doc = include_str!("../docs/safety.md"))]
 #[cfg_attr(doc, doc = include_str!("../docs/proofs.md"))]

@@ -90,9 +90,30 @@ impl Site {
         let service = shop.serve().await;
         let site = Self { shop, service };
         for event in events {
+            site.import_before(event).await;
             site.send(event).await;
         }
         site
+    }
+
+    /// Runs the import that the page has before this event, if there is one.
+    async fn import_before(&self, event: &Event) {
+        if event.body["request_id"] == "shortage-1" {
+            self.import_shortage().await;
+        }
+    }
+
+    /// Runs the page's first step for a shortage, and returns its exit status.
+    async fn import_shortage(&self) -> Option<i32> {
+        let page = Document::read("stock/docs/recipes.md");
+        let command = page.block_commands().find(|it| it.contains("VASE,"));
+        let [_, file, import] = Vec::from_iter(command.unwrap().split('\''))[..] else {
+            panic!("{command:?} has no quoted file");
+        };
+        let flags = import.split_whitespace().skip_while(|word| *word != "-");
+        let flags = Vec::from_iter(flags.skip(1));
+        let file = file.replace(r"\n", "\n");
+        self.shop.import(file, &flags).await.status
     }
 
     async fn send(&self, event: &Event) -> Answer {
@@ -125,6 +146,7 @@ async fn resending_any_earlier_request_of_the_recipes_changes_no_stock() {
     let Recipes(events) = Recipes::run();
     let site = Site::after(&[]).await;
     for (place, event) in events.iter().enumerate() {
+        site.import_before(event).await;
         site.send(event).await;
         let records = site.get("/v1/stocks").await;
         for earlier in &events[..=place] {
@@ -144,6 +166,7 @@ async fn late_recipe_requests_apply_at_most_once_and_late_payment_notices_free_n
         let site = Site::after(&others).await;
         let ordered = async || site.sum("", &["locked_stock", "reserved_stock"]).await;
         let before = ordered().await;
+        site.import_before(&late).await;
         site.send(&late).await;
         if NOTICES.iter().any(|end| late.path.ends_with(end)) {
             assert!(ordered().await >= before, "{late:?}");
@@ -271,43 +294,46 @@ $ stock check
 #[tokio::test(flavor = "multi_thread")]
 async fn no_buyer_gets_a_missing_unit_between_the_steps_for_a_shortage() {
     let recipes = Recipes::run();
-    let steps = &recipes.0[recipes.position("shortage-1")..recipes.position("55-cart-1")];
-    let site = recipes.until("shortage-1").await;
+    let mut basket = recipes.event("shortage-1", &[]);
     let cart = json!({"request_id": "62-cart-1", "lines": [{"sku": "VASE", "quantity": 1}]});
-    for step in steps {
-        site.send(step).await.ok();
+    let assert_sold_out = async |site: &Site| {
         let buyer = site.post("/v1/orders/62/lock", cart.clone()).await;
         buyer.is_problem(409, "insufficient_stock");
-    }
+    };
+    let site = recipes.until("shortage-1").await;
+    site.import_before(&basket).await;
+    assert_sold_out(&site).await;
+    site.send(&basket).await.ok();
+    assert_sold_out(&site).await;
     for level in ["stock", "reserved_stock"] {
         assert_eq!(site.sum("sku=VASE", &[level]).await, 1, "{level}");
     }
 
-    // The buyer is faster than the first step, so that order is given up too.
-    let site = recipes.until("shortage-1").await;
-    site.post("/v1/orders/62/lock", cart).await.ok();
-    site.send(&steps[0])
-        .await
-        .is_problem(409, "insufficient_stock");
-    let nothing_removed = (r#""expected_stock":2"#, r#""expected_stock":3"#);
-    let mut count = recipes.event("shortage-2", &[nothing_removed]);
-    site.send(&count).await.is_problem(409, "below_committed");
-    assert_eq!(site.sum("sku=VASE", &["available_stock"]).await, 0);
-    let unlock = json!({"sku": "VASE", "operation": "unlock", "quantity": 1, "order_id": "62"});
-    count.body["operations"]
-        .as_array_mut()
-        .unwrap()
-        .insert(0, unlock);
-    site.send(&count).await.ok();
-    assert_eq!(site.sum("sku=VASE", &["stock", "available_stock"]).await, 1);
+    // The counted vase is shipped before or after the import, and must not come back.
+    for is_shipped_first in [true, false] {
+        let site = recipes.until("shortage-1").await;
+        if !is_shipped_first {
+            site.import_before(&basket).await;
+        }
+        let parcel = json!({"request_id": "60-parcel-1"});
+        site.post("/v1/orders/60/deduct", parcel).await.ok();
+        if is_shipped_first {
+            assert_eq!(site.import_shortage().await, Some(1), "it is refused");
+        } else {
+            site.send(&basket).await.is_problem(409, "version_conflict");
+        }
+    }
 
-    // The counted vase is shipped between the steps, and must not come back.
-    let site = recipes.until("shortage-2").await;
-    let parcel = json!({"request_id": "60-parcel-1"});
-    site.post("/v1/orders/60/deduct", parcel).await.ok();
-    site.send(&steps[1])
-        .await
-        .is_problem(409, "version_conflict");
+    // A buyer is faster than the import, so that order is given up too.
+    let site = recipes.until("shortage-1").await;
+    site.post("/v1/orders/62/lock", cart.clone()).await.ok();
+    site.import_before(&basket).await;
+    let unlock = json!({"sku": "VASE", "operation": "unlock", "quantity": 1, "order_id": "62"});
+    let operations = basket.body["operations"].as_array_mut().unwrap();
+    operations[1]["expected_stock"] = json!(3);
+    operations.insert(0, unlock);
+    site.send(&basket).await.ok();
+    assert_eq!(site.sum("sku=VASE", &["stock", "available_stock"]).await, 1);
 }
 
 /// Twelve shirts of size S are booked as M, and then none, one or both of the sizes are counted.

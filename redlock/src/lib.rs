@@ -151,6 +151,7 @@ pub mod guide {}
 /// [reference]: crate::reference
 /// [safety]: crate::safety
 /// [floor]: crate::safety#why-a-counter-can-expire
+/// [ahead]: crate::safety#limits-of-the-floor
 /// [rustls]: crate::guide#programs-that-have-rustls-already
 /// [stays]: crate::safety#a-client-stays-with-its-cluster
 /// [conditions]: crate::safety#a-failover-behind-sentinels

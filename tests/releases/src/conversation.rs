@@ -20,7 +20,7 @@ const WITHOUT_NAMES: [&str; 3] = ["cbd55d1", "171aedf", "94fae6b"];
 /// The file that `stock backup` has made of the SQLite database. Releases before 94fae6b have none.
 const BACKUP: &str = "backup.db";
 
-/// A field of cbd55d1 that has an upgrade step in docs/upgrading-from-0.1.0.md.
+/// A field of cbd55d1 that has an upgrade step in docs/upgrading-from-older-versions.md.
 const WAIVED: &str = "GET /v1/room: response 200.batches.requests_by_power_of_two";
 
 /// Fields with times and with prose.

@@ -98,13 +98,9 @@ impl Site {
 
     /// Runs the import that the page has before this event, if there is one.
     async fn import_before(&self, event: &Event) {
-        if event.body["request_id"] == "shortage-1" {
-            self.import_shortage().await;
+        if event.body["request_id"] != "shortage-1" {
+            return;
         }
-    }
-
-    /// Runs the page's first step for a shortage, and returns its exit status.
-    async fn import_shortage(&self) -> Option<i32> {
         let page = Document::read("stock/docs/recipes.md");
         let command = page.block_commands().find(|it| it.contains("VASE,"));
         let [_, file, import] = Vec::from_iter(command.unwrap().split('\''))[..] else {
@@ -113,7 +109,8 @@ impl Site {
         let flags = import.split_whitespace().skip_while(|word| *word != "-");
         let flags = Vec::from_iter(flags.skip(1));
         let file = file.replace(r"\n", "\n");
-        self.shop.import(file, &flags).await.status
+        let said = self.shop.import(file, &flags).await;
+        assert_eq!(said.status, Some(0), "{said:?}");
     }
 
     async fn send(&self, event: &Event) -> Answer {
@@ -309,20 +306,14 @@ async fn no_buyer_gets_a_missing_unit_between_the_steps_for_a_shortage() {
         assert_eq!(site.sum("sku=VASE", &[level]).await, 1, "{level}");
     }
 
-    // The counted vase is shipped before or after the import, and must not come back.
-    for is_shipped_first in [true, false] {
-        let site = recipes.until("shortage-1").await;
-        if !is_shipped_first {
-            site.import_before(&basket).await;
-        }
-        let parcel = json!({"request_id": "60-parcel-1"});
-        site.post("/v1/orders/60/deduct", parcel).await.ok();
-        if is_shipped_first {
-            assert_eq!(site.import_shortage().await, Some(1), "it is refused");
-        } else {
-            site.send(&basket).await.is_problem(409, "version_conflict");
-        }
-    }
+    // The counted vase is shipped before the basket, and must not come back.
+    let site = recipes.until("shortage-1").await;
+    site.import_before(&basket).await;
+    let parcel = json!({"request_id": "60-parcel-1"});
+    site.post("/v1/orders/60/deduct", parcel).await.ok();
+    site.send(&basket).await.is_problem(409, "version_conflict");
+    site.import_before(&basket).await;
+    assert_sold_out(&site).await;
 
     // A buyer is faster than the import, so that order is given up too.
     let site = recipes.until("shortage-1").await;

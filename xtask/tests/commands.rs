@@ -8,18 +8,19 @@ use std::time::Instant;
 use testkit::documents::{Document, UNSET_SETTINGS, all, root};
 
 /// The beginnings of commands that are not run, each with the reason.
-const LEFT_OUT: [(&str, &str); 22] = [
+const LEFT_OUT: [(&str, &str); 23] = [
     ("format", CHECKED_BY_LINT),
     ("xtask api", CHECKED_BY_LINT),
     ("xtask lint", "CI runs it"),
     ("xtask test --long", "CI runs it"),
     ("xtask test --quick", IN_THE_SUITES),
     ("xtask chaos --scenario all", IN_THE_SUITES),
-    ("nextest run -p", IN_THE_SUITES),
-    ("test -p stock", "a part of `cargo test`"),
+    ("nextest run -p simulation --test model", IN_THE_SUITES),
+    ("nextest run -p stock", IN_THE_SUITES),
+    ("test -p stock", "`cargo test` runs these tests"),
     ("bench", "the slow suite tests the benches"),
     ("xtask bench", "the user names the release"),
-    ("xtask beside", "`prerelease` runs it"),
+    ("xtask beside", "the nightly workflow runs it"),
     ("xtask prerelease", "a release has a step of its own for it"),
     ("xtask archive", "the tag's workflow runs it"),
     ("xtask record", "it would add a recording"),

@@ -350,7 +350,8 @@ impl Attempt<'_> {
                 // Do not report an outage because of a node that is still connecting.
                 snapshot = round.snapshot(wait(WaitUntil::UsableQuorum).await);
             }
-            // Too many failures end the wait early, and then the silent nodes are not to blame.
+            // If the failures alone rule out a quorum, the silent nodes are not to blame, and may
+            // still be connecting.
             snapshot.has_waited = !snapshot.tally.too_many_failed();
         } else if !snapshot.tally.has_quorum_voted() && nodes.are_silent_nodes_hung(round) {
             // Take a new snapshot, because a node that has just responded must not count as hung.

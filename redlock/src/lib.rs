@@ -172,6 +172,8 @@ pub mod operating {}
 /// [reference]: crate::reference
 /// [safety]: crate::safety
 /// [guard]: crate::operating#the-restart-guard
+/// [limits]: crate::safety#not-promised
+/// [settings]: crate::operating#persistence-and-memory
 #[cfg_attr(doc, doc = include_str!("../docs/command.md"))]
 pub mod command {}
 

@@ -17,7 +17,7 @@ const LEFT_OUT: [(&str, &str); 23] = [
     ("xtask chaos --scenario all", IN_THE_SUITES),
     ("nextest run -p simulation --test model", IN_THE_SUITES),
     ("nextest run -p stock", IN_THE_SUITES),
-    ("test -p stock", "`cargo test` runs these tests"),
+    ("test -p stock", IN_THE_SUITES),
     ("bench", "the slow suite tests the benches"),
     ("xtask bench", "the user names the release"),
     ("xtask beside", "the nightly workflow runs it"),
@@ -100,8 +100,8 @@ fn commands() -> Vec<String> {
 }
 
 fn reason_to_leave_out(command: &str) -> Option<&'static str> {
-    // These are matched exactly, because the commands with a narrower filter are quick and do run.
-    if ["xtask test", "xtask test -- servers::"].contains(&command) {
+    // These are matched exactly, because longer commands with the same beginning do run.
+    if ["test", "xtask test", "xtask test -- servers::"].contains(&command) {
         return Some(IN_THE_SUITES);
     }
     let entry = LEFT_OUT
@@ -110,8 +110,8 @@ fn reason_to_leave_out(command: &str) -> Option<&'static str> {
     entry.map(|(_, reason)| *reason)
 }
 
-/// Returns the arguments to run. Placeholders get values, long runs are shortened, and nothing is
-/// published.
+/// Returns the arguments to run. Placeholders get values, long runs and builds are shortened, and
+/// nothing is published.
 fn arguments(command: &str) -> Vec<&str> {
     let previous = [""].into_iter().chain(command.split(' '));
     let words = previous.zip(command.split(' ')).map(|pair| match pair {
@@ -121,7 +121,8 @@ fn arguments(command: &str) -> Vec<&str> {
         (_, word) => word,
     });
     let dry_run = command.starts_with("publish").then_some("--dry-run");
-    words.chain(dry_run).collect()
+    let unoptimised = command.starts_with("install").then_some("--debug");
+    words.chain(dry_run).chain(unoptimised).collect()
 }
 
 /// Runs cargo. It installs programs into `folder`, and opens no browser.

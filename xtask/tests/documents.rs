@@ -51,9 +51,12 @@ fn relative_links_resolve_and_stay_in_their_package() {
 
 /// Released programs and their alerts send users to these pages, so the pages must stay. Each entry
 /// has a page, and what the user looks for there.
-const NAMED_BY_RELEASES: [(&str, &str); 5] = [
+const NAMED_BY_RELEASES: [(&str, &str); 7] = [
     // The error of `stock backup` on MySQL and MariaDB, in 0.1.2.
     ("stock/docs/backup.md", "\n## Restore\n"),
+    // Two messages of `stock import`, in 0.1.9.
+    ("stock/docs/recipes.md", "\n## A shortage\n"),
+    ("stock/docs/recipes.md", "\n## Moving in with open orders\n"),
     // The first line of alerts.yaml, in 0.1.1 and 0.1.2.
     ("stock/docs/monitoring.md", "\n## Alerts\n"),
     // The same line in 0.1.0.

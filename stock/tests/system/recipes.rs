@@ -96,7 +96,8 @@ impl Site {
         site
     }
 
-    /// Runs the import that the page has before this event, if there is one.
+    /// Runs the import that the page has before this event, if there is one, in the event's
+    /// warehouse.
     async fn import_before(&self, event: &Event) {
         if event.body["request_id"] != "shortage-1" {
             return;
@@ -106,6 +107,8 @@ impl Site {
         let [_, file, import] = Vec::from_iter(command.unwrap().split('\''))[..] else {
             panic!("{command:?} has no quoted file");
         };
+        let warehouse = &event.body["operations"][0]["warehouse_id"];
+        let import = import.replace("--warehouse 0", &format!("--warehouse {warehouse}"));
         let flags = import.split_whitespace().skip_while(|word| *word != "-");
         let flags = Vec::from_iter(flags.skip(1));
         let file = file.replace(r"\n", "\n");
@@ -325,6 +328,32 @@ async fn no_buyer_gets_a_missing_unit_between_the_steps_for_a_shortage() {
     operations.insert(0, unlock);
     site.send(&basket).await.ok();
     assert_eq!(site.sum("sku=VASE", &["stock", "available_stock"]).await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shortage_in_another_warehouse_leaves_warehouse_0_alone() {
+    let recipes = Recipes::run();
+    let site = recipes.until("shortage-1").await;
+    let records = json!({"records": [{"sku": "VASE", "warehouse_id": 2, "stock": 3}]});
+    site.post("/v1/stocks", records).await.ok();
+    let lines = json!([{"sku": "VASE", "warehouse_id": 2, "quantity": 2}]);
+    for step in ["lock", "reserve"] {
+        let request = json!({"request_id": format!("63-{step}"), "lines": lines});
+        let path = format!("/v1/orders/63/{step}");
+        site.post(&path, request).await.ok();
+    }
+
+    let changes = [
+        (r#""warehouse_id":0"#, r#""warehouse_id":2"#),
+        (r#""order_id":"61""#, r#""order_id":"63""#),
+    ];
+    let basket = recipes.event("shortage-1", &changes);
+    site.import_before(&basket).await;
+    site.send(&basket).await.ok();
+    for (warehouse, stock) in [(0, 3), (2, 1)] {
+        let query = format!("sku=VASE&warehouse_id={warehouse}");
+        assert_eq!(site.sum(&query, &["stock"]).await, stock, "{query}");
+    }
 }
 
 /// Twelve shirts of size S are booked as M, and then none, one or both of the sizes are counted.

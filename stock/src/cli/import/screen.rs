@@ -9,6 +9,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use super::messages::{PendingMessages, Severity};
 use super::tally::{APPLIED_WORDS, PLANNED_WORDS, SummaryWords, Tally};
+use crate::domain::plural::count_of;
 use crate::files::{
     Absent, BatchReport, FirstPassFindings, RowOutcome, StockFile, quoted, shell_argument_if_safe,
 };
@@ -175,6 +176,7 @@ impl<'a> Screen<'a> {
         self.report_absent_records(survey);
         if self.absent == Absent::Zero {
             self.warn_of_warehouses_without_rows(survey);
+            self.warn_of_records_without_quantity(survey);
         }
     }
 
@@ -182,13 +184,29 @@ impl<'a> Screen<'a> {
         let expected = self.file.expected_warehouses();
         let may_be_about_any = expected.is_empty() && self.file.rows == 0;
         for warehouse in &survey.stock.unlisted_warehouses {
-            if may_be_about_any || expected.contains(warehouse) {
+            let has_placeholder = survey.warehouses.contains(warehouse);
+            if may_be_about_any || has_placeholder || expected.contains(warehouse) {
                 self.warn(format_args!(
-                    "the file has no readable row for warehouse {warehouse} and may be cut off, so \
-                     --absent zero leaves that warehouse's units on sale. If it is empty, list one of its \
-                     items with 0"
+                    "the file has no readable row for warehouse {warehouse} with a quantity or an \
+                     existing record. It may be cut off, so --absent zero leaves that warehouse's \
+                     units on sale. If the warehouse is empty, list one of its items with 0"
                 ));
             }
+        }
+    }
+
+    fn warn_of_records_without_quantity(&self, survey: &FirstPassFindings) {
+        let lines = &survey.stock.lines_without_quantity;
+        let Some(first) = lines.iter().min() else {
+            return;
+        };
+        if self.file.columns().has_quantity() {
+            self.warn(format_args!(
+                "the file has no quantity for {} with available units, starting in line {first}. \
+                 --absent zero leaves these units on sale, because an empty cell may mean \"not \
+                 counted\"; if an item is sold out, enter 0",
+                count_of(lines.len() as u64, "record")
+            ));
         }
     }
 

@@ -1,6 +1,6 @@
 //! Reads rows in batches, and finds their records in the inventory.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use super::damaged_skus::may_be_damaged_copy;
 use super::own_changes::OwnChanges;
@@ -12,7 +12,7 @@ use crate::files::quoting::quoted;
 use crate::files::read::columns::ColumnRole;
 use crate::files::read::file::StockFile;
 use crate::files::read::reader::RowReader;
-use crate::files::read::rows::{RecordName, Row, RowEntry};
+use crate::files::read::rows::{ListedUnits, RecordName, Row, RowEntry};
 use crate::inventory::{Error, Inventory, MAX_NEW_RECORDS};
 use crate::store::DatabaseUrl;
 
@@ -37,12 +37,22 @@ pub(super) struct ResolvedRow {
 #[derive(Debug)]
 pub(super) struct Batch {
     pub(super) entries: Vec<RowEntry<ResolvedRow>>,
-    /// The records that the rows refer to, even if a row is invalid or has no quantity.
-    pub(super) named: Vec<StockKey>,
     /// The records that the invalid rows may be meant for.
     pub(super) invalid_targets: Vec<RowTarget>,
     /// If rows are added up: the records of the valid rows that have no units to add.
     pub(super) uncounted_targets: Vec<RowTarget>,
+}
+
+/// The records and warehouses that the rows of a file list, even if a row is invalid.
+#[derive(Debug, Default)]
+pub(super) struct Listing {
+    /// The warehouses of the rows that have a quantity or name an existing record. Any other row
+    /// may be a placeholder, such as `Nothing to report`.
+    pub(super) warehouses: BTreeSet<Id>,
+    /// The records of all rows but the empty ones.
+    pub(super) records: Vec<StockKey>,
+    /// The records of the rows with an empty quantity, each with the first such line.
+    pub(super) empty_rows: HashMap<StockKey, u64>,
 }
 
 /// A record that a row names, or may name.
@@ -63,6 +73,8 @@ pub(super) struct BatchReader<'a> {
     pub(super) size: usize,
     pub(super) rows: RowReader<'a>,
     pub(super) own_changes: OwnChanges,
+    /// If set, collects what the rows list.
+    pub(super) listing: Option<Listing>,
 }
 
 impl<'a> BatchReader<'a> {
@@ -73,6 +85,7 @@ impl<'a> BatchReader<'a> {
             size: batch_size(inventory.instance().store().url(), file.rows),
             rows: RowReader::new(file)?,
             own_changes: OwnChanges::default(),
+            listing: None,
         })
     }
 
@@ -93,12 +106,13 @@ impl<'a> BatchReader<'a> {
         known
             .read_products(self.inventory, self.file, &entries)
             .await?;
-        let named = entries.iter().filter_map(|entry| entry.name.as_ref());
-        let named = named.flat_map(|name| known.keys(name)).collect();
         let look_up = |entry: RowEntry<Row>| entry.and_then(|row| known.resolve(row, self.file));
         let entries: Vec<_> = entries.into_iter().map(look_up).collect();
         let (mut invalid_targets, mut uncounted_targets) = (Vec::new(), Vec::new());
         for entry in &entries {
+            if let Some(listing) = &mut self.listing {
+                known.add_to_listing(entry, listing);
+            }
             if entry.content.is_err() {
                 invalid_targets.extend(known.targets_of_row(entry));
             } else if is_uncounted(entry.valid_row(), self.file) {
@@ -107,7 +121,6 @@ impl<'a> BatchReader<'a> {
         }
         Ok(Some(Batch {
             entries,
-            named,
             invalid_targets,
             uncounted_targets,
         }))
@@ -216,6 +229,23 @@ impl<'a> StoredBatchData<'a> {
             variant_id,
             warehouse_id,
         })
+    }
+
+    fn add_to_listing(&self, entry: &RowEntry<ResolvedRow>, listing: &mut Listing) {
+        let Some(name) = &entry.name else {
+            return;
+        };
+        let has_record = || self.keys(name).any(|key| self.records.contains_key(&key));
+        if entry.units == ListedUnits::Number || has_record() {
+            listing.warehouses.insert(name.warehouse_id);
+        }
+        for key in self.keys(name) {
+            if entry.units == ListedUnits::Empty {
+                listing.empty_rows.entry(key).or_insert(entry.line);
+            } else {
+                listing.records.push(key);
+            }
+        }
     }
 
     fn targets_of_row(&self, entry: &RowEntry<ResolvedRow>) -> Vec<RowTarget> {

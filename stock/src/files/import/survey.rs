@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::batches::BatchReader;
+use super::batches::{BatchReader, Listing};
 use super::incomplete::IncompleteRecords;
 use super::lookalikes::{Lookalikes, NewSkus};
 use super::repeats::{RepeatFinder, Repeats, RowRelation};
@@ -36,13 +36,16 @@ pub(crate) struct FirstPassFindings {
 pub(crate) struct StockBeforeImport {
     /// The warehouses that have records.
     pub(crate) warehouses: BTreeSet<Id>,
-    /// The warehouses that have available units, but no row in the file.
+    /// The warehouses that have available units, but are not listed in the file.
     pub(crate) unlisted_warehouses: BTreeSet<Id>,
     /// The records in the file's warehouses that have available units but are not listed in the
     /// file.
     pub(crate) absent: Vec<StockKey>,
     /// A description of the first absent record, for use in messages.
     pub(crate) first_absent: Option<String>,
+    /// The first line of each record that has available units, and only rows with an empty
+    /// quantity.
+    pub(crate) lines_without_quantity: Vec<u64>,
 }
 
 impl FirstPassFindings {
@@ -56,10 +59,11 @@ impl FirstPassFindings {
         progress: impl Fn(),
     ) -> anyhow::Result<Self> {
         let mut batches = BatchReader::new(inventory, file)?;
+        // A delivery does not list the stock of a warehouse, so no record is absent from it.
+        batches.listing = file.options.add.is_none().then(Listing::default);
         let mut repeats = RepeatFinder::default();
         let mut new_skus = NewSkus::default();
         let mut incomplete = IncompleteRecords::default();
-        let mut named = Vec::new();
         let mut has_invalid_rows = false;
         while let Some(batch) = batches.next(0).await? {
             for entry in &batch.entries {
@@ -72,7 +76,6 @@ impl FirstPassFindings {
                     new_skus.add(entry.line, sku);
                 }
             }
-            named.extend(batch.named);
             incomplete.invalid.add(&batch.invalid_targets);
             incomplete.uncounted.add(&batch.uncounted_targets);
             progress();
@@ -90,18 +93,14 @@ impl FirstPassFindings {
         let totals_word = batches.rows.totals_word_mut().take();
         let seen = batches.rows.seen;
         let mut lookalikes = new_skus.into_lookalikes();
-        // A delivery does not list the stock of a warehouse, so no record is absent from it.
-        let listed = match file.options.add {
-            Some(_) => &BTreeSet::new(),
-            None => &seen.warehouses,
-        };
+        let listing = batches.listing.unwrap_or_default();
         Ok(Self {
             from_line,
             has_invalid_rows: has_invalid_rows || repeats.relations.values().any(is_invalid),
             repeats,
             incomplete,
             totals_word,
-            stock: StockBeforeImport::read(inventory, named, listed, &mut lookalikes).await?,
+            stock: StockBeforeImport::read(inventory, listing, &mut lookalikes).await?,
             lookalikes: lookalikes.similar_skus,
             warehouses: seen.warehouses,
             unnumbered: seen.unnumbered,
@@ -114,11 +113,10 @@ impl StockBeforeImport {
     /// Reads all records, and compares their SKUs with the new ones.
     async fn read(
         inventory: &Inventory,
-        mut named: Vec<StockKey>,
-        warehouses: &BTreeSet<Id>,
+        mut listing: Listing,
         lookalikes: &mut Lookalikes,
     ) -> Result<Self, Error> {
-        named.sort_unstable();
+        listing.records.sort_unstable();
         let all = Selection::all();
         let size = PageSize::clamped(MAX_PAGE);
         let mut stock = Self::default();
@@ -134,9 +132,13 @@ impl StockBeforeImport {
                 if record.item.levels.available() == 0 {
                     continue;
                 }
-                if !warehouses.contains(&key.warehouse_id) {
+                if !listing.warehouses.contains(&key.warehouse_id) {
                     stock.unlisted_warehouses.insert(key.warehouse_id);
-                } else if named.binary_search(&key).is_err() {
+                } else if listing.records.binary_search(&key).is_ok() {
+                    continue;
+                } else if let Some(&line) = listing.empty_rows.get(&key) {
+                    stock.lines_without_quantity.push(line);
+                } else {
                     stock.absent.push(key);
                     let words = || RecordName::of(record).to_string();
                     stock.first_absent.get_or_insert_with(words);

@@ -13,11 +13,11 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use super::columns::{ColumnRole, Columns};
 use super::file::StockFile;
 use super::number::{
-    NO_QUANTITY_WORDS, NumberError, SOLD_OUT_WORDS, has_plus_sign, is_one_of, may_be_rounded,
-    parse_negative_number, parse_whole_number,
+    EMPTY_QUANTITY_WORDS, NO_QUANTITY_WORDS, NumberError, SOLD_OUT_WORDS, has_plus_sign, is_one_of,
+    may_be_rounded, parse_negative_number, parse_whole_number,
 };
 use super::options::Negative;
-use super::rows::{RecordName, Row, RowEntry, SignedUnits};
+use super::rows::{ListedUnits, RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
 use super::sums::{self, RowsAbove};
 use super::table::{QuoteIssue, TextRow};
@@ -115,6 +115,7 @@ impl<'a> RowCells<'a> {
             } else {
                 Vec::new()
             },
+            units: self.listed_units(),
             cells_hash: hasher.hash_one(&self.cells),
             warnings,
         }
@@ -124,6 +125,20 @@ impl<'a> RowCells<'a> {
     pub(super) fn readable_quantity(&self) -> Option<Quantity> {
         self.parse_quantity_at(self.position(ColumnRole::Quantity))
             .ok()?
+    }
+
+    fn listed_units(&self) -> ListedUnits {
+        let positions =
+            [ColumnRole::Quantity, ColumnRole::Expected].map(|role| self.position(role));
+        let has_number = |at: &_| matches!(self.parse_quantity_at(*at), Ok(Some(_)));
+        let is_empty = |at: &_| is_one_of(self.text(*at), &EMPTY_QUANTITY_WORDS);
+        if positions.iter().any(has_number) {
+            ListedUnits::Number
+        } else if positions.iter().all(is_empty) {
+            ListedUnits::Empty
+        } else {
+            ListedUnits::Other
+        }
     }
 
     /// Returns the warehouse name if it is neither a number nor mapped with `--warehouse`.

@@ -21,8 +21,19 @@ pub(crate) struct RowEntry<T> {
     /// For a row without a `name`, if rows are added up: the variants that it may name, in any
     /// warehouse.
     pub(crate) guesses: Vec<RecordName>,
+    pub(crate) units: ListedUnits,
     pub(crate) cells_hash: u64,
     pub(crate) warnings: Vec<RowProblem>,
+}
+
+/// What a row has as its quantity or expected stock, even if its other cells are invalid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ListedUnits {
+    Number,
+    /// Nothing, which may mean "sold out" as well as "not counted".
+    Empty,
+    /// A word such as `InStock`, or an invalid number.
+    Other,
 }
 
 impl<T> RowEntry<T> {
@@ -45,6 +56,7 @@ impl<T> RowEntry<T> {
             content: self.content.and_then(|row| row.map(convert).transpose()),
             name: self.name,
             guesses: self.guesses,
+            units: self.units,
             cells_hash: self.cells_hash,
             warnings: self.warnings,
         }

@@ -4,7 +4,7 @@ use std::time::SystemTime;
 
 use crate::checks::files;
 use crate::support::backends::Backend;
-use crate::support::files::{Shop, levels};
+use crate::support::files::{Shop, counted, levels};
 
 const ADD: [&str; 2] = ["--repeats", "add"];
 const ZERO: [&str; 2] = ["--absent", "zero"];
@@ -87,6 +87,8 @@ async fn absent_zero_names_a_warehouse_without_rows_and_leaves_it_unchanged() {
         ("sku,qty\n", "--warehouse=1", &[1][..]),
         ("sku,qty\n", "", &[0]),
         ("sku,warehouse,qty\n", "", &[0, 1]),
+        ("sku,warehouse,qty\nA,0,1\nno data,1,\n", "", &[1]),
+        ("variant_id,sku,warehouse,qty\n,A,0,1\n9,,1,\n", "", &[1]),
         (
             "sku,warehouse,qty\nA,Main,1\n",
             "--warehouse=Main=0 --warehouse=Depot=1",
@@ -109,6 +111,57 @@ async fn absent_zero_names_a_warehouse_without_rows_and_leaves_it_unchanged() {
         assert_eq!(said.has_messages(named.len()).status, Some(0));
     }
     assert_eq!(shop.levels().await, before);
+}
+
+#[tokio::test]
+async fn absent_zero_empties_a_warehouse_only_for_a_row_with_a_quantity_or_a_known_record() {
+    for (file, flags, right) in [
+        ("sku,qty\nNothing to report,", "", 5),
+        ("sku,qty\nNothing to report,not stocked", "", 5),
+        ("sku,qty\nNo data,n/a", "--skip-invalid", 5),
+        ("sku,product_id,qty\nNo data,7,", "--regroup", 5),
+        ("sku,qty\nA,", "", 0),
+        ("sku,qty\nA,many", "--skip-invalid", 0),
+        ("sku,qty\nNothing to report,\nNEW,0", "", 0),
+        ("sku,expected,counted\nNEW,3,", "", 0),
+        ("sku,qty,reserved\nNEW,3,1", "--skip-invalid", 0),
+    ] {
+        let shop = Shop::sqlite();
+        shop.apply("sku,qty\nA,1\nB,5\n").await;
+        let flags = Vec::from_iter(flags.split_whitespace().chain(ZERO));
+        let said = shop.apply_with(file, &flags).await;
+        let stock = shop.levels().await[&("B".to_owned(), 0)];
+        assert_eq!(stock, right, "{file}: {said:#?}");
+        let is_guarded = said.errors.contains("no readable row for warehouse 0");
+        assert_eq!(is_guarded, right > 0, "{file}: {said:#?}");
+    }
+}
+
+#[tokio::test]
+async fn absent_zero_warns_once_about_all_records_whose_empty_quantity_keeps_units_on_sale() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,qty\nHAT,2\nCAP,7\nMUG,5\nPEN,0\n").await;
+    let before = shop.levels().await;
+    let file = |cell| format!("sku,qty\nMUG,\nPEN,\nNEW,\nCAP,{cell}\nHAT,{cell}\nMUG,5\n");
+    for cell in ["", "not stocked"] {
+        shop.apply_with(file(cell), &ZERO)
+            .await
+            .has_error(
+                "warning: ",
+                "2 records with available units, starting in line 5",
+            )
+            .has_messages(1)
+            .is(0, "0 created, 0 reset, 1 unchanged, 5 without a quantity");
+    }
+    shop.apply(file("")).await.is_clean();
+    shop.apply_with(file("InStock"), &ZERO).await.is_clean();
+    let partly_counted = counted(&shop.export().await, &[("MUG", 5)]);
+    shop.apply_with(partly_counted, &ZERO).await.is_clean();
+    assert_eq!(shop.levels().await, before);
+
+    shop.apply_with(file("0"), &ZERO).await.is_clean();
+    let right = [("HAT", 0), ("CAP", 0), ("MUG", 5), ("PEN", 0)];
+    assert_eq!(shop.levels().await, levels(&right));
 }
 
 #[tokio::test]

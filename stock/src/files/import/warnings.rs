@@ -11,11 +11,15 @@ use crate::files::error::{RowProblem, WarningTopic};
 use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
 use crate::files::read::number::MAX_SPREADSHEET_DIGITS;
-use crate::files::read::rows::{ColumnUnits, HeldBackUnits, RowEntry};
+use crate::files::read::rows::{ColumnUnits, HeldBackUnits, RowEntry, UnreadUnits};
 use crate::inventory::{Error, Inventory};
 
 const OFF_SALE_STATUS_WARNING: &str = "the other system does not sell this row's units, but \
     they will be for sale here; to hold them back, enter a quantity of 0";
+
+const UNREAD_OPEN_ORDERS_WARNING: &str = "this column is not read. If the row's quantity includes \
+    these units, they will be for sale, so subtract them. Name the column that has only the \
+    sellable units with --column available=HEADER, instead of quantity=HEADER";
 
 /// The warnings about the rows of a batch, including those that confirm the present stock.
 pub(super) async fn for_rows(
@@ -43,6 +47,7 @@ pub(super) async fn for_rows(
         let is_count = plan.row.quantity.is_some() && plan.adds.is_none();
         if plan.creates_record() || is_count {
             warnings.extend(units_not_for_sale_warnings(plan, file));
+            warnings.extend(unread_open_orders_warnings(plan, file));
             warnings.extend(orders_subtracted_twice_warning(plan, columns));
             warnings.extend(restores_shipped_units_warning(plan, columns, &last_actions));
         }
@@ -137,13 +142,7 @@ fn lookalike_name_warning(
 fn units_not_for_sale_warnings(plan: &RowPlan, file: &StockFile) -> Vec<RowProblem> {
     let (rows, columns) = (&plan.row.held_back, file.columns());
     let committed = rows.iter().filter_map(|row| Some(row.committed?.units));
-    let committed = if file.options.sums_repeated_rows() {
-        committed.reduce(u64::saturating_add)
-    } else {
-        committed.max()
-    };
-    let held = plan.record.map_or(0, units_in_open_orders);
-    let has_foreign_orders = committed > Some(held) && !columns.is_export();
+    let has_foreign_orders = exceed_own_orders(committed, plan, file) && !columns.is_export();
     let warning = |row: &HeldBackUnits| {
         let foreign = row.committed.filter(|_| has_foreign_orders);
         let ColumnUnits { position, units } = row.unavailable.or(foreign)?;
@@ -162,6 +161,34 @@ fn units_not_for_sale_warnings(plan: &RowPlan, file: &StockFile) -> Vec<RowProbl
         Some(columns.cell_problem(row.line, Some(position), units, cause))
     };
     rows.iter().filter_map(warning).collect()
+}
+
+/// Warns about each row that has units in an unread column such as `Reserved Qty`.
+fn unread_open_orders_warnings(plan: &RowPlan, file: &StockFile) -> Vec<RowProblem> {
+    let rows = plan.row.held_back.iter();
+    let cells = rows.filter_map(|row| Some((row.line, row.unread.as_ref()?)));
+    if !exceed_own_orders(cells.clone().map(|(_, cell)| cell.units), plan, file) {
+        return Vec::new();
+    }
+    let warning = |(line, cell): (u64, &UnreadUnits)| {
+        file.columns().cell_problem(
+            line,
+            Some(cell.position),
+            &cell.text,
+            UNREAD_OPEN_ORDERS_WARNING,
+        )
+    };
+    cells.map(warning).collect()
+}
+
+/// Whether the rows of a record list more ordered `units` than the orders here hold.
+fn exceed_own_orders(units: impl Iterator<Item = u64>, plan: &RowPlan, file: &StockFile) -> bool {
+    let listed = if file.options.sums_repeated_rows() {
+        units.reduce(u64::saturating_add)
+    } else {
+        units.max()
+    };
+    listed > Some(plan.record.map_or(0, units_in_open_orders))
 }
 
 fn orders_subtracted_twice_warning(plan: &RowPlan, columns: &Columns) -> Option<RowProblem> {

@@ -58,7 +58,10 @@ pub(crate) struct Columns {
     is_named_available: bool,
     committed: Vec<usize>,
     unavailable: Vec<usize>,
-    /// Magento's `status`, where 0 means that none of the row's units is for sale.
+    /// Other columns that may count the units of open orders. They only cause a warning.
+    pub(super) unread_open_orders: Vec<usize>,
+    /// Magento's `status` or `is_in_stock`, where 0 means that none of the row's units is for
+    /// sale.
     pub(crate) sale_status: Option<usize>,
     /// The column with the total units on hand, if the user chose a different, unrecognized column
     /// as the quantity.
@@ -87,6 +90,7 @@ impl Columns {
             is_named_available: false,
             committed: Vec::new(),
             unavailable: Vec::new(),
+            unread_open_orders: Vec::new(),
             sale_status: None,
             on_hand: None,
             tracker: None,
@@ -112,10 +116,9 @@ impl Columns {
             columns.committed.clear();
         } else {
             columns.unavailable = columns.unassigned_with_header(UNAVAILABLE_HEADERS);
+            columns.unread_open_orders = columns.find_open_order_columns();
         }
-        if columns.has_any_header(&["sourcecode"]) {
-            columns.sale_status = columns.unassigned_with_header(&["status"]).first().copied();
-        }
+        columns.sale_status = columns.find_sale_status_column();
         columns.on_hand = columns.find_separate_on_hand_column();
         columns.tracker = columns.find_stock_tracking_column();
         Ok(columns)

@@ -88,13 +88,24 @@ pub(crate) struct Row {
 }
 
 /// The parts of a row's quantity that the other system does not sell.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct HeldBackUnits {
     pub(crate) line: u64,
     /// The first column that shows that part of the quantity is in open orders.
     pub(crate) committed: Option<ColumnUnits>,
     /// The first column that shows that part of the quantity is not for sale.
     pub(crate) unavailable: Option<ColumnUnits>,
+    /// Like `committed`, for a column whose header only suggests open orders.
+    pub(crate) unread: Option<UnreadUnits>,
+}
+
+/// A cell that is not read, and therefore cannot make its row invalid.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct UnreadUnits {
+    pub(crate) position: usize,
+    pub(crate) text: String,
+    /// `u64::MAX` if the text is no whole number, because any number of units may be meant.
+    pub(crate) units: u64,
 }
 
 /// A row's quantity and expected stock, before `--negative zero` raises them.

@@ -3,7 +3,8 @@
 use super::RowCells;
 use crate::domain::operation::Quantity;
 use crate::files::error::RowProblem;
-use crate::files::read::rows::{ColumnUnits, HeldBackUnits};
+use crate::files::read::number::is_nonzero_or_yes;
+use crate::files::read::rows::{ColumnUnits, HeldBackUnits, UnreadUnits};
 
 impl RowCells<'_> {
     /// Returns `None` if the row holds back no units.
@@ -15,10 +16,13 @@ impl RowCells<'_> {
             .first_nonzero_column(self.columns.unavailable())
             .unwrap_or(None)
             .or_else(|| self.units_off_sale_by_status());
-        Ok(committed.or(unavailable).map(|_| HeldBackUnits {
+        let unread = self.unread_open_order_units_in_quantity();
+        let has_any = committed.or(unavailable).is_some() || unread.is_some();
+        Ok(has_any.then_some(HeldBackUnits {
             line: self.line,
             committed,
             unavailable,
+            unread,
         }))
     }
 
@@ -34,6 +38,21 @@ impl RowCells<'_> {
     fn open_order_units_in_quantity(&self) -> Result<Option<ColumnUnits>, RowProblem> {
         let units = self.first_nonzero_column(self.columns.open_order_positions())?;
         Ok(units.filter(|_| !self.quantity_excludes_open_orders()))
+    }
+
+    /// The units of the first unread column that may count open orders, unless the row's own
+    /// figures show that the quantity excludes them.
+    fn unread_open_order_units_in_quantity(&self) -> Option<UnreadUnits> {
+        let mut positions = self.columns.unread_open_orders.iter().copied();
+        let position = positions.find(|at| is_nonzero_or_yes(self.text(Some(*at))))?;
+        let units = self.parse_number_at(Some(position)).unwrap_or(u64::MAX);
+        let on_hand = self.parse_number_at(self.columns.on_hand).unwrap_or(0);
+        let is_excluded = |quantity: Quantity| quantity.get() <= on_hand.saturating_sub(units);
+        (!self.readable_quantity().is_some_and(is_excluded)).then(|| UnreadUnits {
+            position,
+            text: self.text(Some(position)).to_owned(),
+            units,
+        })
     }
 
     /// Whether the row's own figures show that its quantity already excludes open orders, as with

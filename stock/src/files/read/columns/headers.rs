@@ -92,6 +92,12 @@ pub(super) const OPEN_ORDER_UNITS_HEADERS: &[&str] = &[
     "committednoteditable",
 ];
 
+/// Words that suggest units of open orders in any other header, as in `Reserved Qty`.
+const OPEN_ORDER_WORDS: &str = "reserved committed allocated";
+
+/// Words that show that a header does not count such units, as in `Not allocated`.
+const NON_OPEN_ORDER_WORDS: &str = "not non un date id code bin price cost value";
+
 /// Units that are on hand, but damaged or held back.
 pub(super) const UNAVAILABLE_HEADERS: &[&str] = &["unavailable", "unavailablenoteditable"];
 
@@ -254,6 +260,14 @@ pub(super) fn counts_missing_or_damaged_units(header: &str, quantity: &str) -> b
         Some(_) => has_any_word(&text, DAMAGED_UNIT_WORDS),
     };
     is_included && !has_any_word(&text, NON_SHORTFALL_WORDS)
+}
+
+/// Whether a column may count the units of open orders.
+pub(super) fn may_count_open_orders(header: &str) -> bool {
+    // Separate the words of `quantitycommitted` too.
+    let without = |text: String, word: &&str| text.replace(word, " ");
+    let text = QUANTITY_WORDS.iter().fold(spaced_words(header), without);
+    has_any_word(&text, OPEN_ORDER_WORDS) && !has_any_word(&text, NON_OPEN_ORDER_WORDS)
 }
 
 /// Whether a header has a word for a quantity of any kind.

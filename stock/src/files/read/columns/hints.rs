@@ -9,7 +9,8 @@ use super::headers::{
     AVAILABLE_HEADERS, COUNTED_UNITS_HEADERS, EXPORT_ONLY_HEADERS, FALLBACK_STOCK_LEVEL_HEADERS,
     FOREIGN_ID_HEADERS, OPT_IN_WAREHOUSE_HEADERS, SKU_SUBSTITUTE_HEADERS, STOCK_LEVEL_HEADERS,
     STOCK_TRACKING_HEADERS, counts_missing_or_damaged_units, delivered_units_rank,
-    may_be_stock_of_one_location, may_have_units, may_name_locations, mentions_units, start_alike,
+    may_be_stock_of_one_location, may_count_open_orders, may_have_units, may_name_locations,
+    mentions_units, start_alike,
 };
 use super::{AVAILABLE_COLUMN_NAME, ColumnRole, Columns, ImportMode};
 use crate::files::quoting::{quoted, shell_argument_if_safe};
@@ -195,6 +196,16 @@ impl Columns {
             .copied()
     }
 
+    pub(super) fn find_sale_status_column(&self) -> Option<usize> {
+        let is_stock_sources = self.has_any_header(&["sourcecode"]);
+        let header = if is_stock_sources {
+            "status"
+        } else {
+            "isinstock"
+        };
+        self.unassigned_with_header(&[header]).first().copied()
+    }
+
     pub(super) fn find_stock_tracking_column(&self) -> Option<(usize, &'static str)> {
         let find = |&(header, no)| Some((*self.unassigned_with_header(&[header]).first()?, no));
         STOCK_TRACKING_HEADERS.iter().find_map(find)
@@ -207,7 +218,12 @@ impl Columns {
         &self,
         numeric: &BTreeSet<usize>,
     ) -> Option<String> {
-        let mut listed = [&self.unread_locations[..], &self.shortfalls].concat();
+        let mut listed = [
+            &self.unread_locations[..],
+            &self.shortfalls,
+            &self.unread_open_orders,
+        ]
+        .concat();
         let mut others = Vec::from_iter(self.unread_positions().filter(|at| !listed.contains(at)));
         others.sort_by_cached_key(|at| {
             let header = &self.headers[*at];
@@ -269,6 +285,14 @@ impl Columns {
         let found = self
             .unread_positions()
             .filter(|at| counts_missing_or_damaged_units(&self.headers[*at], quantity));
+        found.take(MAX_CHECKED_COLUMNS_PER_WARNING).collect()
+    }
+
+    /// The unread columns that may count the units of open orders.
+    pub(super) fn find_open_order_columns(&self) -> Vec<usize> {
+        let found = self
+            .unread_positions()
+            .filter(|at| may_count_open_orders(&self.headers[*at]));
         found.take(MAX_CHECKED_COLUMNS_PER_WARNING).collect()
     }
 

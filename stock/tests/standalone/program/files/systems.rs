@@ -34,6 +34,7 @@ async fn exports_of_other_shop_systems_are_imported_with_the_documented_flags() 
         ("Wix", fixture!("wix"), 0),
         ("Etsy", fixture!("etsy"), 0),
         ("eBay", fixture!("ebay"), 0),
+        ("Amazon", fixture!("amazon"), 0),
         ("Loyverse", fixture!("loyverse"), 0),
         ("Square", fixture!("square"), 0),
     ] {
@@ -136,4 +137,17 @@ async fn a_magento_import_warns_about_units_whose_status_keeps_them_off_sale() {
     ] {
         shop.import(file(location, row), &flags).await.is_clean();
     }
+
+    let products = |rows| format!("sku,qty,is_in_stock\nA,3,1\n{rows}\n");
+    shop.apply(products("B,7.0000,0\nC,2,0"))
+        .await
+        .is(0, "3 created, 0 reset, 0 unchanged")
+        .has_error(
+            "warning: line 3, column `is_in_stock`",
+            "a quantity of 0 (2 rows",
+        )
+        .has_messages(1);
+    assert_eq!(shop.levels().await, levels(&[("A", 3), ("B", 7), ("C", 2)]));
+    shop.apply(products("B,0,0\nC,0,0")).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("A", 3), ("B", 0), ("C", 0)]));
 }

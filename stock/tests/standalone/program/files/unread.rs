@@ -181,6 +181,64 @@ async fn a_delivery_warns_about_rows_with_missing_or_damaged_units() {
 }
 
 #[tokio::test]
+async fn a_count_warns_once_about_an_unread_column_with_the_units_of_open_orders() {
+    let file = |header| format!("sku,qty,Free,{header}\nTEE,5,5,0\nMUG,10,6,4\nCAP,9,7,2.000\n");
+    for header in [
+        "Reserved Qty",
+        "afn-reserved-quantity",
+        "Allocated",
+        "QtyCommitted",
+        "quantitycommitted",
+    ] {
+        let shop = Shop::sqlite();
+        let start = format!("warning: line 3, column `{header}`, value `4`");
+        shop.apply(file(header))
+            .await
+            .is(0, "3 created, 0 reset, 0 unchanged")
+            .has_error(&start, "--column available=HEADER")
+            .has_error(&start, "(2 rows: lines 3, 4 `2.000`)")
+            .has_messages(1);
+        assert_eq!(
+            shop.levels().await,
+            levels(&[("TEE", 5), ("MUG", 10), ("CAP", 9)])
+        );
+        let flags = ["--column=available=Free"];
+        shop.apply_with(file(header), &flags).await.is_clean();
+        assert_eq!(
+            shop.levels().await,
+            levels(&[("TEE", 5), ("MUG", 6), ("CAP", 7)])
+        );
+    }
+
+    let shop = Shop::sqlite();
+    for header in [
+        "Unreserved",
+        "Not allocated",
+        "Committed value",
+        "Preserved",
+    ] {
+        shop.import(file(header), &[]).await.is_clean();
+    }
+    shop.import(file("Allocated"), &DELIVERY).await.is_clean();
+    for row in ["10,10,0", "10,10,", "10,10,n/a", "0,0,4", "10,6,4"] {
+        let file = format!("sku,On hand,Free,Allocated\nMUG,{row}\n");
+        shop.import(file, &["--column=quantity=Free"])
+            .await
+            .is_clean();
+    }
+
+    // Orders here hold these units, so they are not for sale.
+    shop.apply("sku,qty\nMUG,10\n").await;
+    let inventory = shop.inventory().await;
+    inventory.order("42").lock([("MUG", 4)]).await.unwrap();
+    inventory.close().await;
+    for (allocated, warnings) in [(4, 0), (5, 1)] {
+        let file = format!("sku,qty,Allocated\nMUG,10,{allocated}\n");
+        shop.import(file, &[]).await.has_messages(warnings);
+    }
+}
+
+#[tokio::test]
 async fn a_delivery_warns_if_its_quantity_is_guessed_from_the_header_of_a_stock_level() {
     let shop = Shop::sqlite();
     for header in ["Stock", "On hand", "Variant Inventory Qty", "inventory"] {

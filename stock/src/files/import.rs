@@ -127,6 +127,7 @@ impl<'a> Import<'a> {
     ) -> Result<BatchReport, Error> {
         let mut warnings = Vec::new();
         for entry in &mut entries {
+            self.apply_product_of_other_rows(entry);
             warnings.append(&mut entry.warnings);
             warnings.extend(self.similar_row_warning(entry));
             warnings.extend(self.doubtful_row_warning(entry));
@@ -200,9 +201,6 @@ impl<'a> Import<'a> {
         if let Some(units) = self.survey.repeats.held_back.get(&entry.line) {
             resolved.row.held_back.clone_from(units);
         }
-        if let Some(&product_id) = self.survey.repeats.products.get(&entry.line) {
-            resolved.row.product_id = Some(product_id);
-        }
         if let Some(delivery) = &self.file.options.add {
             return Ok(booked.decide(resolved, delivery, columns));
         }
@@ -216,6 +214,18 @@ impl<'a> Import<'a> {
             resolved.row.expected = None;
         }
         plan::decide_row_outcome(self.inventory, self.file, resolved).await
+    }
+
+    /// Gives a row the product that the file has for its variant, or notes that the two differ.
+    fn apply_product_of_other_rows(&self, entry: &mut RowEntry<ResolvedRow>) {
+        if let Ok(Some(resolved)) = &mut entry.content
+            && let Some(&product_id) = self.survey.repeats.products.get(&entry.line)
+        {
+            match resolved.row.product_id {
+                None => resolved.row.product_id = Some(product_id),
+                Some(_) => resolved.other_product = Some(product_id),
+            }
+        }
     }
 
     /// Warns about a row that is counted although it may be a subtotal.

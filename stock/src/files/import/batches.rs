@@ -202,7 +202,9 @@ impl<'a> StoredBatchData<'a> {
             .filter(|key| file.options.regroup || !self.records.contains_key(key))
             .map(|key| key.variant_id)
             .collect();
-        for record in inventory.records_of_variants(&variant_ids).await? {
+        let mut records = inventory.records_of_variants(&variant_ids).await?;
+        records.retain(|record| !self.own.created_records.contains(&record.key));
+        for record in records {
             let products = self.products.entry(record.key.variant_id).or_default();
             products.push(record.product_id);
             products.extend(self.own.former_products.get(&record.key.variant_id));

@@ -33,6 +33,15 @@ pub(super) enum RowRelation {
     Contradiction { other: u64, role: ColumnRole },
 }
 
+impl RowRelation {
+    pub(super) fn is_invalid(&self) -> bool {
+        matches!(
+            self,
+            Self::Contradiction { .. } | Self::Unsummable { .. } | Self::Subtotal { .. }
+        )
+    }
+}
+
 /// What a comparison of the rows has found, by line number.
 #[derive(Debug, Default)]
 pub(super) struct Repeats {
@@ -42,8 +51,7 @@ pub(super) struct Repeats {
     pub(super) doubtful: HashMap<u64, Option<Label>>,
     /// The units held back by a row, and by all other rows that it represents.
     pub(super) held_back: HashMap<u64, Vec<HeldBackUnits>>,
-    /// If the import regroups: for a row that creates a record without naming its product, the
-    /// product that other rows give the variant.
+    /// The first product that the file gives a row's variant, if the row has none or another one.
     pub(super) products: HashMap<u64, Id>,
 }
 
@@ -81,21 +89,37 @@ impl Repeats {
         self.move_held_back_units_to_first_row(parts);
     }
 
-    /// Gives a variant's product to its rows that name none, unless its other rows disagree.
-    fn share_product(&mut self, claims: &[LineClaim<Option<Id>>]) {
-        let (named, unnamed): (Vec<_>, Vec<_>) = claims
-            .iter()
-            .copied()
-            .partition(|claim| claim.detail.is_some());
+    /// Finds the first product in the rows of one variant. If the import regroups, they must all
+    /// agree on it.
+    fn share_product(&mut self, claims: &[LineClaim<Option<Id>>], file: &StockFile) {
+        let regroups = file.options.regroup;
+        let is_valid = |line| {
+            !self
+                .relations
+                .get(&line)
+                .is_some_and(RowRelation::is_invalid)
+        };
+        let mut claims = claims.to_vec();
+        claims.retain(|claim| regroups || is_valid(claim.line));
+        let named = Vec::from_iter(
+            claims
+                .iter()
+                .copied()
+                .filter(|claim| claim.detail.is_some()),
+        );
         let Some(product_id) = named.first().and_then(|claim| claim.detail) else {
             return;
         };
         let contradictions = find_contradictions(&named, ColumnRole::ProductId);
-        if contradictions.is_empty() {
-            let products = unnamed.iter().map(|claim| (claim.line, product_id));
-            self.products.extend(products);
+        if regroups && !contradictions.is_empty() {
+            self.relations.extend(contradictions);
+            return;
         }
-        self.relations.extend(contradictions);
+        let others = claims
+            .iter()
+            .filter(|claim| claim.detail != Some(product_id));
+        self.products
+            .extend(others.map(|claim| (claim.line, product_id)));
     }
 
     fn move_held_back_units_to_first_row<T>(&mut self, rows: &[LineClaim<T>]) {
@@ -177,7 +201,6 @@ pub(super) struct RepeatFinder {
     held_back: HashMap<u64, Vec<HeldBackUnits>>,
     variants_of_new_skus: LineClaims,
     new_skus_of_variants: LineClaims,
-    /// Empty unless the import regroups. A row without a product is here if it creates a record.
     products_of_variants: LineClaims<Option<Id>>,
     /// The hashes of the SKUs that were new in an earlier row. Empty unless the rows are added up.
     new_skus: HashSet<u64>,
@@ -194,7 +217,7 @@ impl RepeatFinder {
         };
         let variant_id = new_sku.map_or(resolved.variant_id, |_| row.name.variant_id);
         let variant = variant_id.ok_or(&row.name.sku);
-        if file.options.regroup && (row.product_id.is_some() || resolved.record.is_none()) {
+        if has_say_in_product(resolved, file) {
             self.products_of_variants
                 .add(row.line, variant, row.product_id, row.product_id);
         }
@@ -239,7 +262,8 @@ impl RepeatFinder {
     }
 
     /// Compares the rows. If they contradict each other, none of them is trusted.
-    pub(super) fn into_repeats(mut self, columns: &Columns) -> Repeats {
+    pub(super) fn into_repeats(mut self, file: &StockFile) -> Repeats {
+        let columns = file.columns();
         let mut repeats = Repeats {
             held_back: self.held_back,
             ..Repeats::default()
@@ -266,8 +290,9 @@ impl RepeatFinder {
             let counted = repeats.set_subtotals_aside(parts, &self.subtotals);
             repeats.add_up(&counted, columns);
         }
-        for claims in self.products_of_variants.by_subject() {
-            repeats.share_product(claims);
+        let variants = self.products_of_variants.by_subject();
+        for claims in variants.filter(|claims| claims.len() > 1) {
+            repeats.share_product(claims, file);
         }
         let relations = &mut repeats.relations;
         for claims in self.variants_of_new_skus.by_subject() {
@@ -278,6 +303,18 @@ impl RepeatFinder {
         }
         repeats
     }
+}
+
+/// Whether a row gives its variant a product, or needs one from the variant's other rows.
+fn has_say_in_product(resolved: &ResolvedRow, file: &StockFile) -> bool {
+    let is_new = resolved.record.is_none();
+    if file.options.regroup {
+        return is_new || resolved.row.product_id.is_some();
+    }
+    // A stored product comes first, unless it is only the default, which is the variant's id.
+    let other = resolved.other_product;
+    let is_overruled = other.is_some() && other != resolved.variant_id;
+    is_new && !is_overruled && file.columns().position(ColumnRole::ProductId).is_some()
 }
 
 /// Pairs each line with a line that contradicts it. Returns nothing if all the values agree.
@@ -366,6 +403,6 @@ mod tests {
             expected: None,
         });
         let expected = HashMap::from([(2, total), (3, RowRelation::Repeat)]);
-        assert_eq!(repeats.into_repeats(file.columns()).relations, expected);
+        assert_eq!(repeats.into_repeats(&file).relations, expected);
     }
 }

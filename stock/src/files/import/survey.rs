@@ -80,23 +80,16 @@ impl FirstPassFindings {
             incomplete.uncounted.add(&batch.uncounted_targets);
             progress();
         }
-        let mut repeats = repeats.into_repeats(file.columns());
+        let mut repeats = repeats.into_repeats(file);
         repeats.relations.retain(|line, _| *line >= from_line);
-        let is_invalid = |relation: &RowRelation| {
-            matches!(
-                relation,
-                RowRelation::Contradiction { .. }
-                    | RowRelation::Unsummable { .. }
-                    | RowRelation::Subtotal { .. }
-            )
-        };
         let totals_word = batches.rows.totals_word_mut().take();
         let seen = batches.rows.seen;
         let mut lookalikes = new_skus.into_lookalikes();
         let listing = batches.listing.unwrap_or_default();
         Ok(Self {
             from_line,
-            has_invalid_rows: has_invalid_rows || repeats.relations.values().any(is_invalid),
+            has_invalid_rows: has_invalid_rows
+                || repeats.relations.values().any(RowRelation::is_invalid),
             repeats,
             incomplete,
             totals_word,

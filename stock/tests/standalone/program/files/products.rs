@@ -114,6 +114,38 @@ async fn an_import_without_quantities_does_not_suggest_the_absent_flag() {
 }
 
 #[tokio::test]
+async fn the_products_of_new_records_do_not_depend_on_where_a_batch_ends() {
+    for (stored, [first, second], right, warnings) in [
+        ("", ["", "7"], &[7, 7][..], 0),
+        ("", ["7", ""], &[7, 7], 0),
+        ("", ["7", "8"], &[7, 8], 1),
+        ("MUG,1,5,2,1", ["", "7"], &[5, 5, 7], 1),
+        ("MUG,1,,2,1", ["", "7"], &[1, 7, 7], 1),
+    ] {
+        for gap in [0, 1_100] {
+            let shop = Shop::sqlite();
+            shop.apply(format!(
+                "sku,variant_id,product_id,warehouse,qty\n{stored}\n"
+            ))
+            .await;
+            let others = "X,,0,\n".repeat(gap);
+            let file = format!(
+                "sku,product_id,warehouse,qty\nMUG,{first},0,5\n{others}MUG,{second},1,5\n"
+            );
+            for flags in [&[][..], &["--apply"]] {
+                let said = shop.import(&file, flags).await;
+                assert_eq!(said.has_messages(warnings).status, Some(0));
+            }
+            assert_eq!(
+                products(&shop).await,
+                right,
+                "{stored}, {first}, {second}, {gap}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_regrouping_import_creates_a_record_with_the_product_from_another_row() {
     for rows in ["MUG,,5\nMUG,7,", "MUG,7,\nMUG,,5"] {
         let (shop, file) = (Shop::sqlite(), format!("sku,product_id,qty\n{rows}\n"));

@@ -56,7 +56,7 @@ pub(super) struct Repeats {
 }
 
 impl Repeats {
-    /// Removes a record's subtotals from its rows, and returns the rest.
+    /// Removes a record's subtotals from its rows, and returns the rest, which is never empty.
     fn set_subtotals_aside(
         &mut self,
         parts: &[LineClaim<Part>],
@@ -64,6 +64,14 @@ impl Repeats {
     ) -> Vec<LineClaim<Part>> {
         let subtotals = finder.subtotals(parts);
         let mut counted = parts.to_vec();
+        if subtotals.len() == parts.len() {
+            // With nothing to sum up, the labels may be names after all.
+            let labelled = subtotals
+                .into_iter()
+                .map(|(line, label)| (line, Some(label)));
+            self.doubtful.extend(labelled);
+            return counted;
+        }
         counted.retain(|part| !subtotals.contains_key(&part.line));
         for (line, label) in subtotals {
             self.relations.insert(line, RowRelation::Subtotal { label });

@@ -3,7 +3,8 @@
 //! A sum alone shows nothing, because a shelf can hold as much as all others together. Neither does
 //! a label, which may be a supplier's name, nor one record with both. A label marks subtotals if it
 //! comes with the sum in at least half of the records that have it. All its rows then count as
-//! subtotals, even where a recount has changed the sum.
+//! subtotals, even where a recount has changed the sum. A label that a record has in all its rows
+//! is a name there, because a subtotal needs other rows to sum up.
 
 use std::collections::{HashMap, HashSet};
 
@@ -45,8 +46,8 @@ impl SubtotalFinder {
         }
     }
 
-    /// Lets one record vote on the labels of its labelled rows. It abstains if they have no units,
-    /// or a multiple of the sum, because that is as likely for a name as for a subtotal.
+    /// Lets one record vote on its labels. It abstains if their rows have no units, or a multiple
+    /// of the sum, because that is as likely for a name as for a subtotal.
     pub(super) fn count_votes(&mut self, parts: &[PartClaim]) {
         let labelled = self.labelled_rows(parts);
         let shared = self.shared_labels(parts);
@@ -56,6 +57,9 @@ impl SubtotalFinder {
             .copied()
             .collect();
         let (all, together) = (sum(parts), sum(&labelled));
+        for label in shared.into_iter().filter(|_| all != 0) {
+            *self.votes.entry(label).or_default() -= 1;
+        }
         let rest = all - together;
         let has_sum = together == rest || labelled.iter().any(|part| units_of(part) == rest);
         for label in labels {
@@ -72,8 +76,8 @@ impl SubtotalFinder {
         }
     }
 
-    /// The subtotals of one record, by line number, each with its label. At least one of the
-    /// record's rows is no subtotal. All records must have voted.
+    /// The subtotals of one record, by line number, each with its label. All records must have
+    /// voted.
     pub(super) fn subtotals(&self, parts: &[PartClaim]) -> HashMap<u64, Label> {
         let shared = self.shared_labels(parts);
         let marks_subtotals = |label: &&Label| {
@@ -83,11 +87,7 @@ impl SubtotalFinder {
             let label = self.labels_of(part).iter().find(marks_subtotals)?;
             Some((part.line, *label))
         };
-        let mut subtotals = HashMap::from_iter(parts.iter().filter_map(with_label));
-        if subtotals.len() == parts.len() {
-            subtotals.clear();
-        }
-        subtotals
+        parts.iter().filter_map(with_label).collect()
     }
 
     /// The counted rows of one record that may be subtotals too, by line number, each with its

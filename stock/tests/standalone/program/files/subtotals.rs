@@ -205,7 +205,35 @@ async fn a_label_marks_subtotals_only_if_it_has_the_sum_in_at_least_half_of_its_
         assert_eq!(shop.levels().await, right, "{rows}");
     }
     // Items that are sold out show nothing about their label.
-    let file = "sku,shelf,qty\nM,A,6\nM,Total,6\nL,A,0\nL,Total,0\nS,A,0\nS,Total,0\n";
+    let file = "sku,shelf,qty\nM,A,6\nM,Total,6\nL,A,0\nL,Total,0\nS,A,0\nS,Total,0\nX,Total,0\nY,Total,0\n";
     let said = Shop::sqlite().import(file, &["--repeats=add"]).await;
     said.has_error("invalid: line 3", "(3 rows");
+}
+
+#[tokio::test]
+async fn a_label_is_a_name_if_other_items_have_it_in_all_their_rows() {
+    let others = String::from_iter((0..200).map(|item| format!("S{item},Suma,3\n")));
+    for (totals, status) in [("", 0), ("TEA,Total,48\nOATS,Total,126\n", 1)] {
+        let rows = "TEA,Acme,24\nTEA,Suma,24\nOATS,Acme,6\nOATS,Suma,120";
+        let (shop, file) = (
+            Shop::sqlite(),
+            format!("sku,supplier,qty\n{rows}\n{totals}{others}"),
+        );
+        let said = shop.apply_with(file, &["--add=n1", "--skip-invalid"]).await;
+        let mut stored = shop.levels().await;
+        stored.retain(|(sku, _), _| !sku.starts_with('S'));
+        assert_eq!(stored, levels(&[("TEA", 48), ("OATS", 126)]), "{said:#?}");
+        assert_eq!(said.status, Some(status));
+    }
+}
+
+#[tokio::test]
+async fn a_record_with_nothing_but_subtotals_is_counted_with_a_warning() {
+    let file = "sku,shelf,qty\nM,A,6\nM,Total,6\nL,A,2\nL,Suma,2\nS,Total,4\nS,Suma,5\n";
+    let shop = Shop::sqlite();
+    let said = shop.apply_with(file, &["--add=n1", "--skip-invalid"]).await;
+    said.has_error("invalid: line 3", "(2 rows: lines 3, 5")
+        .has_error("warning: line 6", "(2 rows: lines 6, 7")
+        .has_messages(2);
+    assert_eq!(shop.levels().await, levels(&[("M", 6), ("L", 2), ("S", 9)]));
 }

@@ -275,11 +275,14 @@ impl Columns {
         }
         let has = |role| self.position(role).is_some();
         if !has(ColumnRole::Sku) && !has(ColumnRole::VariantId) {
-            return Err("no column has SKUs: use --column sku=HEADER or variant_id=HEADER".into());
+            let flags = "use --column sku=HEADER or variant_id=HEADER";
+            let advice = self.with_missing_header_advice(ColumnRole::Sku, flags);
+            return Err(format!("no column has SKUs: {advice}"));
         }
         let regroups = self.mode == ImportMode::Regrouping && has(ColumnRole::ProductId);
         if !has(ColumnRole::Quantity) && !regroups {
-            let advice = self.advice_for_choosing_quantity();
+            let flags = self.advice_for_choosing_quantity();
+            let advice = self.with_missing_header_advice(ColumnRole::Quantity, &flags);
             return Err(format!("no column has quantities: {advice}"));
         }
         let is_chosen = named.iter().any(|named| named.role == ColumnRole::Quantity);

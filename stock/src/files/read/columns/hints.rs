@@ -173,6 +173,23 @@ impl Columns {
         }
     }
 
+    /// Points to a column without a header, which no flag can give this role. Next to other unread
+    /// columns, an empty header at the end of the line is probably just a stray delimiter.
+    pub(super) fn with_missing_header_advice(&self, role: ColumnRole, flags: &str) -> String {
+        let Some(position) = self.headers.iter().position(String::is_empty) else {
+            return flags.to_owned();
+        };
+        let (number, name) = (position + 1, role.name());
+        let advice = format!("column {number} needs a header, such as `{name}`");
+        if self.unread_positions().next().is_none() {
+            advice
+        } else if self.headers[position..].iter().all(String::is_empty) {
+            flags.to_owned()
+        } else {
+            format!("{advice}, if it has them. Otherwise, {flags}")
+        }
+    }
+
     /// The flags for the columns that may have stock levels.
     fn suggested_quantity_flags(&self) -> String {
         let likely = (0..self.headers.len()).filter(|at| may_have_units(&self.headers[*at]));

@@ -169,6 +169,28 @@ async fn an_import_without_any_identifying_column_advises_filling_in_skus() {
 }
 
 #[tokio::test]
+async fn an_import_asks_for_a_header_if_no_flag_can_name_the_missing_column() {
+    for (file, column, offers_flag) in [
+        (",Quantity\nMUG,5", Some(1), false),
+        ("Stock Summary,,\n,Quantity,Rate\nMUG,5,2", Some(1), true),
+        ("sku,\nMUG,5", Some(2), false),
+        ("Item,Quantity,\nMUG,5,", None, true),
+    ] {
+        let said = Shop::sqlite().import(file, &[]).await;
+        let asks_for = |number: &u8| {
+            said.errors
+                .contains(&format!("column {number} needs a header"))
+        };
+        let advice = ((1..=3).find(asks_for), said.errors.contains("--column"));
+        assert_eq!(
+            (said.status, advice),
+            (Some(1), (column, offers_flag)),
+            "{said:#?}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn the_import_warning_for_a_short_row_shows_the_quantity_that_was_read() {
     let shop = Shop::sqlite();
     let said = shop

@@ -11,7 +11,7 @@ mod read;
 
 pub(crate) use self::error::{RowProblem, WarningTopic};
 pub(crate) use self::export::export;
-pub(crate) use self::import::{BatchReport, FirstPassFindings, Import, RowOutcome};
+pub(crate) use self::import::{BatchReport, ControlTotal, FirstPassFindings, Import, RowOutcome};
 pub(crate) use self::quoting::{quoted, shell_argument_if_safe};
 pub(crate) use self::read::file::StockFile;
 pub(crate) use self::read::options::{Absent, Options};

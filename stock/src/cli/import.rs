@@ -97,6 +97,7 @@ impl Import {
     ) -> anyhow::Result<ExitCode> {
         let mut signals = Signals::listen()?;
         let mut screen = Screen::new(file, &self.settings.database()?, self.options.absent)?;
+        screen.is_partial = self.from_line > 1;
         let survey = on_heap(|| {
             FirstPassFindings::run(inventory, file, self.from_line, || screen.update_progress())
         });
@@ -113,6 +114,7 @@ impl Import {
             if screen.tally.has_changed_existing_records() {
                 command_inventory::wait_for_expiry_of_unshared_caches(&self.settings).await;
             }
+            screen.is_partial |= applied.is_err();
             screen.print_applied_summary(&survey);
             applied?;
         } else {

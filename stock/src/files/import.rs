@@ -5,10 +5,12 @@
 //! down, repeated rows (`repeats`, `subtotals`), `incomplete` records, similar SKUs (`lookalikes`)
 //! and records that are absent from the file. The second pass, [`Import`], builds a `plan` for each
 //! row and adds `warnings`, and then `writer` applies the plans. Later batches disregard these
-//! `own_changes`. Absent records are handled last. In a `delivery`, each plan adds its units.
+//! `own_changes`. Absent records are handled last. In a `delivery`, each plan adds its units. The
+//! `control_total` sums up what the import reads and changes.
 
 mod batches;
 mod claims;
+mod control_total;
 mod damaged_skus;
 mod delivery;
 mod incomplete;
@@ -28,6 +30,8 @@ use std::slice::Chunks;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use self::batches::{BatchReader, ResolvedRow};
+pub(crate) use self::control_total::ControlTotal;
+use self::control_total::listed_units;
 use self::delivery::BookedUnits;
 pub(crate) use self::plan::RowOutcome;
 use self::repeats::{RowRelation, contradiction_problem, unsummable_problem};
@@ -65,6 +69,20 @@ pub(crate) struct BatchReport {
     pub(crate) warnings: Vec<RowProblem>,
     /// The line number of the last row read so far.
     pub(crate) last_line: u64,
+    listed_units: u128,
+}
+
+impl BatchReport {
+    pub(crate) fn control_total(&self) -> ControlTotal {
+        ControlTotal::of(self.listed_units, &self.outcomes)
+    }
+}
+
+/// A row after its comparison with the file's other rows.
+enum CheckedRow {
+    /// The row represents all rows for its record, and has their units.
+    Valid(Box<ResolvedRow>),
+    Skipped(RowOutcome),
 }
 
 impl<'a> Import<'a> {
@@ -106,6 +124,7 @@ impl<'a> Import<'a> {
             outcomes: removals.into_iter().map(RowOutcome::Removed).collect(),
             warnings: Vec::new(),
             last_line: self.last_line,
+            listed_units: 0,
         }))
     }
 
@@ -134,7 +153,13 @@ impl<'a> Import<'a> {
             warnings.extend(warnings::second_product_warning(entry, self.file));
         }
         let booked = self.read_already_booked_units(&entries).await?;
-        let outcomes = stream::iter(entries).map(|entry| self.plan_row(entry, &booked));
+        let rows = Vec::from_iter(entries.into_iter().map(|entry| self.check_row(entry)));
+        let units_of = |row: &CheckedRow| match row {
+            CheckedRow::Valid(resolved) => listed_units(resolved),
+            CheckedRow::Skipped(_) => 0,
+        };
+        let listed_units = rows.iter().map(units_of).sum();
+        let outcomes = stream::iter(rows).map(|row| self.plan_row(row, &booked));
         let outcomes: Vec<_> = outcomes
             .buffered(MAX_CONCURRENT_LOG_READS)
             .try_collect()
@@ -146,6 +171,7 @@ impl<'a> Import<'a> {
             outcomes,
             warnings,
             last_line: self.last_line,
+            listed_units,
         })
     }
 
@@ -162,23 +188,19 @@ impl<'a> Import<'a> {
         BookedUnits::read(self.inventory, delivery, keys).await
     }
 
-    async fn plan_row(
-        &self,
-        entry: RowEntry<ResolvedRow>,
-        booked: &BookedUnits,
-    ) -> Result<RowOutcome, Error> {
+    fn check_row(&self, entry: RowEntry<ResolvedRow>) -> CheckedRow {
         let columns = self.file.columns();
         let mut resolved = match entry.content {
             Ok(Some(resolved)) => resolved,
-            Ok(None) => return Ok(RowOutcome::Blank),
-            Err(problem) => return Ok(RowOutcome::Invalid(problem)),
+            Ok(None) => return CheckedRow::Skipped(RowOutcome::Blank),
+            Err(problem) => return CheckedRow::Skipped(RowOutcome::Invalid(problem)),
         };
         if let Err(problem) = self.survey.incomplete.check(&resolved, self.file) {
-            return Ok(RowOutcome::Invalid(problem));
+            return CheckedRow::Skipped(RowOutcome::Invalid(problem));
         }
         let checked = match self.survey.repeats.relations.get(&entry.line) {
             Some(RowRelation::Repeat | RowRelation::Similar { .. }) => {
-                return Ok(RowOutcome::Repeated);
+                return CheckedRow::Skipped(RowOutcome::Repeated);
             }
             Some(&RowRelation::Contradiction { other, role }) => {
                 Err(contradiction_problem(&resolved.row, other, role, self.file))
@@ -196,13 +218,21 @@ impl<'a> Import<'a> {
             None => Ok(()),
         };
         if let Err(problem) = checked {
-            return Ok(RowOutcome::Invalid(problem));
+            return CheckedRow::Skipped(RowOutcome::Invalid(problem));
         }
         if let Some(units) = self.survey.repeats.held_back.get(&entry.line) {
             resolved.row.held_back.clone_from(units);
         }
+        CheckedRow::Valid(Box::new(resolved))
+    }
+
+    async fn plan_row(&self, row: CheckedRow, booked: &BookedUnits) -> Result<RowOutcome, Error> {
+        let mut resolved = match row {
+            CheckedRow::Valid(resolved) => *resolved,
+            CheckedRow::Skipped(outcome) => return Ok(outcome),
+        };
         if let Some(delivery) = &self.file.options.add {
-            return Ok(booked.decide(resolved, delivery, columns));
+            return Ok(booked.decide(resolved, delivery, self.file.columns()));
         }
         if self.file.options.create_only && resolved.record.is_some() {
             if !self.file.options.regroup || resolved.other_product.is_none() {

@@ -18,7 +18,7 @@ pub(super) async fn measure(database: &Database, rows: u64) -> anyhow::Result<Tu
     let import = stock(database, &["import", &file.to_string_lossy(), "--apply"]).await?;
     let summary = format!("\n{rows} created, 0 reset, 0 unchanged\n");
     ensure!(
-        import.output.ends_with(&summary),
+        import.output.contains(&summary),
         "the import said: {}",
         import.output
     );

@@ -11,7 +11,8 @@ use super::messages::{PendingMessages, Severity};
 use super::tally::{APPLIED_WORDS, PLANNED_WORDS, SummaryWords, Tally};
 use crate::domain::plural::count_of;
 use crate::files::{
-    Absent, BatchReport, FirstPassFindings, RowOutcome, StockFile, quoted, shell_argument_if_safe,
+    Absent, BatchReport, ControlTotal, FirstPassFindings, RowOutcome, StockFile, quoted,
+    shell_argument_if_safe,
 };
 use crate::store::DatabaseUrl;
 
@@ -28,6 +29,9 @@ pub(super) struct Screen<'a> {
     /// Hidden unless standard error is a terminal.
     bar: ProgressBar,
     pub(super) tally: Tally,
+    total: ControlTotal,
+    /// Whether the import has skipped some lines, or has stopped early.
+    pub(super) is_partial: bool,
     messages: PendingMessages,
     absent: Absent,
     /// How many more changes may be listed.
@@ -59,6 +63,8 @@ impl<'a> Screen<'a> {
                 .with_message("checking")
                 .with_finish(ProgressFinish::AndClear),
             tally: Tally::default(),
+            total: ControlTotal::default(),
+            is_partial: false,
             messages: PendingMessages::default(),
             absent,
             lines_left: if is_terminal {
@@ -94,6 +100,7 @@ impl<'a> Screen<'a> {
                 _ => {}
             }
         }
+        self.total += report.control_total();
         for warning in &report.warnings {
             self.messages.add(Severity::Warning, warning);
         }
@@ -128,7 +135,7 @@ impl<'a> Screen<'a> {
 
     pub(super) fn print_applied_summary(&mut self, survey: &FirstPassFindings) {
         self.finish(survey);
-        print_line(self.summary(APPLIED_WORDS));
+        self.print_summary(APPLIED_WORDS);
     }
 
     /// `is_allowed` is false if invalid rows keep the file from being applied.
@@ -139,7 +146,7 @@ impl<'a> Screen<'a> {
                 "… and more changes; to list them all, redirect the output to a file or a pipe",
             );
         }
-        print_line(self.summary(PLANNED_WORDS));
+        self.print_summary(PLANNED_WORDS);
         if !is_allowed && self.tally.change_count() == 0 {
             print_line("nothing is applied: correct the invalid rows");
         } else if !is_allowed {
@@ -149,11 +156,22 @@ impl<'a> Screen<'a> {
         }
     }
 
-    fn summary(&self, words: SummaryWords) -> String {
-        match self.file.options.add {
+    fn print_summary(&self, words: SummaryWords) {
+        print_line(match self.file.options.add {
             Some(_) => self.tally.delivery_summary(words),
             None => self.tally.stock_count_summary(words),
-        }
+        });
+        let ControlTotal {
+            listed,
+            added,
+            removed,
+        } = self.total;
+        let noun = if listed == 1 { "unit" } else { "units" };
+        let part = if self.is_partial { "this part of " } else { "" };
+        print_line(format_args!(
+            "control total: {listed} {noun} in {part}the file; the import adds {added} and removes \
+             {removed}"
+        ));
     }
 
     /// Clears the progress bar, then prints the pending messages and the warnings about the file as

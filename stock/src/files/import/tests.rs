@@ -1,7 +1,7 @@
 //! What happens to a row depends neither on the order of its record's rows, nor on where a batch
 //! ends.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::mem::discriminant;
 
 use clap::Parser;
@@ -10,6 +10,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 
 use super::*;
+use crate::files::export;
 use crate::files::read::options::Options;
 use crate::files::read::source::RereadableFile;
 use crate::inventory::NewRecord;
@@ -30,9 +31,12 @@ struct Effect {
     messages: BTreeSet<String>,
 }
 
-/// Two to four shelves, and sometimes a subtotal.
+/// Two to four shelves, and sometimes a subtotal. A few variants are absent.
 fn random_rows(variant: u64, rng: &mut StdRng) -> Vec<String> {
     let mut rows = Vec::new();
+    if rng.random_ratio(1, 20) {
+        return rows;
+    }
     let mut sum = 0;
     for shelf in 0..rng.random_range(2..=4) {
         let choices = [
@@ -65,35 +69,72 @@ async fn inventory_with_open_order(folder: &tempfile::TempDir) -> Inventory {
     inventory
 }
 
-/// Applies the valid rows in batches of this size, and checks that each row gets the verdict of the
-/// dry run. Returns all messages.
+/// The stock in `stock export`, by variant and warehouse.
+async fn exported_stocks(inventory: &Inventory) -> HashMap<String, u128> {
+    let mut file = Vec::new();
+    export(inventory, &mut file, |_| ()).await.unwrap();
+    let stock = |row: &str| {
+        let cells = Vec::from_iter(row.split(','));
+        (cells[1..=2].join(","), cells[4].parse().unwrap())
+    };
+    let file = String::from_utf8(file).unwrap();
+    file.lines().skip(1).map(stock).collect()
+}
+
+/// The units by which the records in `these` exceed those in `others`.
+fn surplus(these: &HashMap<String, u128>, others: &HashMap<String, u128>) -> u128 {
+    let of_record =
+        |(key, stock): (&String, &u128)| stock.saturating_sub(*others.get(key).unwrap_or(&0));
+    these.iter().map(of_record).sum()
+}
+
+/// Applies the valid rows in batches of this size. Checks that each row gets the verdict of the dry
+/// run, and that both runs have the control total that the exports show. Returns all messages.
 async fn apply_like_dry_run(
     inventory: &Inventory,
     text: &str,
-    flag: &str,
+    flags: &str,
     batch_size: usize,
 ) -> Vec<RowProblem> {
     let source = RereadableFile::copy_to_temp_file(text.as_bytes(), None).unwrap();
-    let file = StockFile::new(source, &Flags::parse_from(["import", flag]).options).unwrap();
+    let options = Flags::parse_from(["import"].into_iter().chain(flags.split(' '))).options;
+    let file = StockFile::new(source, &options).unwrap();
     let survey = FirstPassFindings::run(inventory, &file, 1, || ())
         .await
         .unwrap();
     let mut dry_run = Import::new(inventory, &file, &survey).unwrap();
     dry_run.batches.size = file.rows;
-    let planned = dry_run.plan_next_batch().await.unwrap().unwrap().outcomes;
+    let (mut planned, mut planned_total) = (Vec::new(), ControlTotal::default());
+    while let Some(report) = dry_run.plan_next_batch().await.unwrap() {
+        planned_total += report.control_total();
+        planned.extend(report.outcomes);
+    }
+    let (before, mut total) = (exported_stocks(inventory).await, ControlTotal::default());
     let mut import = Import::new(inventory, &file, &survey).unwrap();
     import.batches.size = batch_size;
     let (mut outcomes, mut problems) = (Vec::new(), Vec::new());
     while let Some(mut report) = import.plan_next_batch().await.unwrap() {
         import.apply(&mut report).await.unwrap();
+        total += report.control_total();
         outcomes.extend(report.outcomes);
         problems.extend(report.warnings);
     }
+    let after = exported_stocks(inventory).await;
+    let exported = ControlTotal {
+        added: surplus(&after, &before),
+        removed: surplus(&before, &after),
+        ..planned_total
+    };
+    assert_eq!(
+        [total, planned_total],
+        [exported; 2],
+        "{flags}, batches of {batch_size}"
+    );
     assert_eq!(outcomes.len(), planned.len());
     for (outcome, planned) in outcomes.into_iter().zip(planned) {
         assert!(
             discriminant(&outcome) == discriminant(&planned),
-            "{flag}, batches of {batch_size}: {outcome:?}, but the dry run has {planned:?}"
+            "{flags}, batches of {batch_size}: {outcome:?}, but the dry run has {planned:?}"
         );
         if let RowOutcome::Invalid(problem) | RowOutcome::Refused(problem) = outcome {
             problems.push(problem);
@@ -103,13 +144,13 @@ async fn apply_like_dry_run(
 }
 
 /// Applies the valid rows, in batches of a random size. `records` has the rows of each variant.
-async fn import(records: &[Vec<String>], flag: &str, rng: &mut StdRng) -> Vec<Effect> {
+async fn import(records: &[Vec<String>], flags: &str, rng: &mut StdRng) -> Vec<Effect> {
     let rows = records.concat().join("\n");
     let text = format!("variant_id,shelf,On hand,Unavailable,Committed\n{rows}\n");
     let folder = tempfile::tempdir().unwrap();
     let inventory = inventory_with_open_order(&folder).await;
     let batch_size = 1 << rng.random_range(0..=10);
-    let problems = apply_like_dry_run(&inventory, &text, flag, batch_size).await;
+    let problems = apply_like_dry_run(&inventory, &text, flags, batch_size).await;
     let keys = Vec::from_iter((0..RECORDS).map(|variant| StockKey::new(variant, 0).unwrap()));
     let stored = inventory.stored_records(&keys).await.unwrap();
     let mut lines = 2..2;
@@ -131,16 +172,20 @@ async fn import(records: &[Vec<String>], flag: &str, rng: &mut StdRng) -> Vec<Ef
 #[tokio::test]
 async fn shuffling_the_rows_of_each_record_changes_neither_the_stock_nor_the_kinds_of_messages() {
     let mut rng = testkit::seeded_rng();
-    for flag in ["--repeats=add", "--repeats=agree", "--add=7"] {
+    for flags in [
+        "--repeats=add --absent=zero --below-committed=zero",
+        "--repeats=agree",
+        "--add=7",
+    ] {
         let records = Vec::from_iter((0..RECORDS).map(|variant| random_rows(variant, &mut rng)));
         let mut shuffled = records.clone();
         shuffled.iter_mut().for_each(|rows| rows.shuffle(&mut rng));
-        let first = import(&records, flag, &mut rng).await;
-        let second = import(&shuffled, flag, &mut rng).await;
+        let first = import(&records, flags, &mut rng).await;
+        let second = import(&shuffled, flags, &mut rng).await;
         for (index, (first, second)) in first.iter().zip(&second).enumerate() {
             assert_eq!(
                 first, second,
-                "{flag}: {:?} and {:?}",
+                "{flags}: {:?} and {:?}",
                 records[index], shuffled[index]
             );
         }

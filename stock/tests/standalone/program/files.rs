@@ -1,6 +1,7 @@
 //! `stock import` and `stock export` on SQLite.
 
 mod advice;
+mod control_total;
 mod deliveries;
 mod names;
 mod numbers;

@@ -95,16 +95,11 @@ impl<'a> Import<'a> {
             (Absent::Zero, None) => &survey.stock.absent,
             _ => &[],
         };
-        let mut batches = BatchReader::new(inventory, file)?;
-        batches
-            .rows
-            .totals_word_mut()
-            .clone_from(&survey.totals_word);
         Ok(Self {
             inventory,
             file,
             survey,
-            batches,
+            batches: BatchReader::new(inventory, file)?,
             absent: absent.chunks(MAX_CHANGES),
             last_line: survey.from_line.saturating_sub(1),
         })

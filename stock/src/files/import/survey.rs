@@ -19,7 +19,6 @@ pub(crate) struct FirstPassFindings {
     pub(super) repeats: Repeats,
     pub(super) lookalikes: HashMap<u64, String>,
     pub(super) incomplete: IncompleteRecords,
-    pub(super) totals_word: Option<String>,
     pub(crate) stock: StockBeforeImport,
     /// Whether a row in `from_line` or later is invalid.
     pub(crate) has_invalid_rows: bool,
@@ -82,7 +81,6 @@ impl FirstPassFindings {
         }
         let mut repeats = repeats.into_repeats(file);
         repeats.relations.retain(|line, _| *line >= from_line);
-        let totals_word = batches.rows.totals_word_mut().take();
         let seen = batches.rows.seen;
         let mut lookalikes = new_skus.into_lookalikes();
         let listing = batches.listing.unwrap_or_default();
@@ -92,7 +90,6 @@ impl FirstPassFindings {
                 || repeats.relations.values().any(RowRelation::is_invalid),
             repeats,
             incomplete,
-            totals_word,
             stock: StockBeforeImport::read(inventory, listing, &mut lookalikes).await?,
             lookalikes: lookalikes.similar_skus,
             warehouses: seen.warehouses,

@@ -45,12 +45,6 @@ impl<'a> RowReader<'a> {
         })
     }
 
-    /// The word that the file's totals rows add to a SKU. A first reader finds it, and a second one
-    /// needs it from the start.
-    pub(crate) fn totals_word_mut(&mut self) -> &mut Option<String> {
-        &mut self.above.totals_word
-    }
-
     pub(crate) fn next_entry(&mut self) -> Result<Option<RowEntry<Row>>, FileError> {
         let columns = self.file.columns();
         while let Some(row) = self.table.next_row(Some(columns))? {
@@ -61,14 +55,11 @@ impl<'a> RowReader<'a> {
                 let entry = cells.parse_entry();
                 self.seen.note_row(&cells, &entry);
                 if cells.may_be_totals_row() {
-                    if let Some(word) = cells.word_of_item_total().map(str::to_owned) {
-                        self.above.add_item_total(word, cells.readable_quantity());
-                    }
                     self.above.end_group();
                 } else {
                     let (name, quantity) =
                         (cells.sku_or_id().to_owned(), cells.readable_quantity());
-                    self.above.add_row(name, quantity, cells.empty_cell_count());
+                    self.above.add_row(name, quantity);
                 }
                 return Ok(Some(entry));
             }

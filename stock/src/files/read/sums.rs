@@ -51,20 +51,12 @@ const SUBTOTAL_WORDS: [&str; 27] = [
 pub(super) struct RowsAbove {
     /// All rows but the totals rows.
     all: RunningTotal,
-    /// The units of the rows that only a `totals_word` has kept out of `all`. They may be items.
-    doubted_units: u64,
     /// The rows since the last totals row.
     group: RunningTotal,
     /// The last rows, as long as they have the same `name`.
     item: RunningTotal,
     /// The last SKU or id. A pivot table prints it only in the first row of its item.
     last_item: String,
-    /// Those rows of `last_item` that have the `fewest_empty_cells`, and so are not its subtotals.
-    shelves: RunningTotal,
-    fewest_empty_cells: usize,
-    /// The word that the file's totals rows add to a SKU, such as `Result`, once a row has shown
-    /// it.
-    pub(super) totals_word: Option<String>,
     /// The SKU or else the id in the previous row. Empty if it has neither, or is a totals row.
     pub(super) name: String,
 }
@@ -77,36 +69,24 @@ struct RunningTotal {
 }
 
 impl RowsAbove {
-    pub(super) fn add_row(&mut self, name: String, quantity: Option<Quantity>, empty_cells: usize) {
+    pub(super) fn add_row(&mut self, name: String, quantity: Option<Quantity>) {
         if name.is_empty() && quantity.is_none() {
             return;
         }
-        let is_next_item = !name.is_empty() && name != self.last_item;
-        if is_next_item {
+        if !name.is_empty() {
             self.last_item.clone_from(&name);
-        }
-        if is_next_item || empty_cells < self.fewest_empty_cells {
-            (self.fewest_empty_cells, self.shelves) = (empty_cells, RunningTotal::default());
-        }
-        if empty_cells == self.fewest_empty_cells {
-            self.shelves.add(quantity.map_or(0, Quantity::get));
         }
         if name != self.name {
             (self.name, self.item) = (name, RunningTotal::default());
         }
-        if let Some(units @ 1..) = quantity.map(Quantity::get) {
-            for total in [&mut self.all, &mut self.group, &mut self.item] {
-                total.add(units);
-            }
+        let Some(units) = quantity.map(Quantity::get) else {
+            return;
+        };
+        self.item.add(units);
+        if units > 0 {
+            self.all.add(units);
+            self.group.add(units);
         }
-    }
-
-    /// Notes a row for which [`word_of_item_total`](Self::word_of_item_total) has found this word.
-    pub(super) fn add_item_total(&mut self, word: String, quantity: Option<Quantity>) {
-        self.totals_word.get_or_insert(word);
-        self.doubted_units = self
-            .doubted_units
-            .saturating_add(quantity.map_or(0, Quantity::get));
     }
 
     pub(super) fn end_group(&mut self) {
@@ -116,14 +96,7 @@ impl RowsAbove {
 
     /// Whether this quantity is the sum of all rows, or of those since the last totals row.
     pub(super) fn add_up_to(&self, quantity: Option<Quantity>) -> bool {
-        let with_doubted = RunningTotal {
-            units: self.all.units.saturating_add(self.doubted_units),
-            ..self.all
-        };
-        let totals = [self.all, with_doubted, self.group];
-        totals
-            .iter()
-            .any(|total| total.is_sum_of_several_rows(quantity))
+        self.all.is_sum_of_several_rows(quantity) || self.group.is_sum_of_several_rows(quantity)
     }
 
     /// Whether this quantity is the sum of the item's rows directly above.
@@ -131,30 +104,17 @@ impl RowsAbove {
         name == self.name && self.item.is_sum_of_several_rows(quantity)
     }
 
-    /// If a row has the sum of the item above, and that item's SKU plus a separate word, as in `MUG
-    /// Result`, returns the word. A sum of one row or of no units counts only with the file's
-    /// `totals_word`.
-    pub(super) fn word_of_item_total<'a>(
-        &self,
-        sku: &'a str,
-        quantity: Option<Quantity>,
-    ) -> Option<&'a str> {
-        let after = || sku.strip_prefix(&self.last_item)?.strip_prefix(' ');
+    /// Whether a row has the sum of the item above, and that item's SKU plus a separate word, as in
+    /// `MUG Result`.
+    pub(super) fn have_item_total(&self, sku: &str, quantity: Option<Quantity>) -> bool {
+        let after = sku
+            .strip_prefix(&self.last_item)
+            .and_then(|rest| rest.strip_prefix(' '));
         let before = || sku.strip_suffix(&self.last_item)?.strip_suffix(' ');
-        let word = after().or_else(before)?;
-        let units = quantity?.get();
-        let is_known = self.totals_word.as_deref() == Some(word);
-        let is_sum =
-            |total: RunningTotal| total.units == units && (is_known || total.rows > 1 && units > 0);
-        let is_word = word.contains(char::is_alphabetic);
-        (is_word && (is_sum(self.item) || is_sum(self.shelves))).then_some(word)
-    }
-
-    /// Whether a row directly below a totals row has the sum of all rows, in a file that has a
-    /// `totals_word`.
-    pub(super) fn have_grand_total(&self, quantity: Option<Quantity>) -> bool {
-        let is_below_totals_row = self.totals_word.is_some() && self.name.is_empty();
-        is_below_totals_row && self.all.is_sum_of_several_rows(quantity)
+        let has_word = after
+            .or_else(before)
+            .is_some_and(|word| word.contains(char::is_alphabetic));
+        has_word && self.item.is_sum_of_several_rows(quantity)
     }
 }
 
@@ -165,7 +125,7 @@ impl RunningTotal {
     }
 
     fn is_sum_of_several_rows(self, quantity: Option<Quantity>) -> bool {
-        self.rows > 1 && quantity.map(Quantity::get) == Some(self.units)
+        self.rows > 1 && self.units > 0 && quantity.map(Quantity::get) == Some(self.units)
     }
 }
 

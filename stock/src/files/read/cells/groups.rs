@@ -12,16 +12,8 @@ impl RowCells<'_> {
         self.is_totals_row() || self.totals_row_warning().is_some()
     }
 
-    /// The word that the row adds to the SKU above, if it looks like that item's total.
-    pub(in crate::files::read) fn word_of_item_total(&self) -> Option<&str> {
-        let sku = self.text(self.position(ColumnRole::Sku));
-        let has_id = !self.text(self.position(ColumnRole::VariantId)).is_empty();
-        let word = self.above.word_of_item_total(sku, self.readable_quantity());
-        word.filter(|_| !has_id)
-    }
-
     /// How many cells are empty. A missing SKU or id does not count.
-    pub(in crate::files::read) fn empty_cell_count(&self) -> usize {
+    fn empty_cell_count(&self) -> usize {
         let empty = self.cells.iter().filter(|cell| cell.is_empty()).count();
         empty.saturating_sub(usize::from(!self.has_sku_or_variant_id()))
     }
@@ -61,8 +53,7 @@ impl RowCells<'_> {
         );
         let has_label = (sku.contains(' ') && sums::is_subtotal_label(sku))
             || (self.above.add_up_to(quantity) && sums::has_total_word(sku))
-            || self.word_of_item_total().is_some()
-            || self.above.have_grand_total(quantity);
+            || self.above.have_item_total(sku, quantity);
         let has_id = !self.text(self.position(ColumnRole::VariantId)).is_empty();
         let warehouse = self.position(ColumnRole::Warehouse);
         let sums_warehouses = warehouse.is_some()

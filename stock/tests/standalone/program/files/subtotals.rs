@@ -63,7 +63,7 @@ async fn every_subtotal_below_a_group_of_rows_gets_a_message() {
             "(2 rows: lines 4, 7",
         ),
         (
-            "A,0,,5\nA,0,,5\nA XL,0,,10\nB,0,,2\nTotaal,0,,22",
+            "A,0,,5\nA,0,,5\nA Result,0,,10\nB,0,,2\nTotaal,0,,12",
             "warning: line 4",
             "lines 4, 6",
         ),
@@ -135,6 +135,9 @@ async fn following_the_messages_about_subtotals_gives_the_right_stock_and_no_ext
         let (shop, file) = (Shop::sqlite(), format!("sku,aisle,shelf,qty\n{rows}\n"));
         let said = shop.import(&file, &["--repeats=add"]).await;
         said.has_error(start, "a totals row");
+        // The total of a table may show only once its subtotals are gone.
+        let file = corrected(&file, &said, "Dim Sum");
+        let said = shop.import(&file, &["--repeats=add"]).await;
         let file = corrected(&file, &said, "Dim Sum");
         shop.apply_with(&file, &["--repeats=add"]).await.is_clean();
         assert_eq!(shop.levels().await, levels(&[("MUG", 105)]), "{file}");
@@ -142,11 +145,15 @@ async fn following_the_messages_about_subtotals_gives_the_right_stock_and_no_ext
 }
 
 #[tokio::test]
-async fn one_subtotal_in_an_unknown_language_reveals_those_of_single_shelves_and_the_grand_total() {
+async fn subtotals_and_a_grand_total_in_an_unknown_language_get_a_warning_and_show_in_the_total() {
     let file = "sku,qty\nCAP,7\nCAP Итог,7\nMUG,100\nMUG,5\nMUG Итог,105\nОбщий итог,112\n";
     let said = Shop::sqlite().import(file, &["--add=7"]).await;
-    said.has_error("warning: line 3", "lines 3, 6 `MUG Итог`, 7")
-        .has_messages(1);
+    said.has_error("warning: line 6", "delete all such rows")
+        .has_messages(1)
+        .is(
+            0,
+            "control total: 336 units in the file; the import adds 336 and removes 0",
+        );
 }
 
 #[tokio::test]

@@ -153,7 +153,8 @@ impl RedisNode {
     /// own.
     #[expect(clippy::needless_pass_by_value, reason = "the signature is public")]
     pub fn from_client(client: Client) -> Self {
-        Self::from_connection_info(client.get_connection_info().clone(), Dialer::new())
+        let info = client.get_connection_info().clone();
+        Self::from_connection_info(url::node_name(info.addr()), info, Dialer::new())
     }
 
     fn from_url(url: &str, dialer: Dialer) -> Result<Self, ConfigError> {
@@ -163,9 +164,10 @@ impl RedisNode {
                 let url::ServerUrl { info, warning } = url::parse(url)?;
                 let warning = warning.map(|text| Warning::new(WarningKind::Advice, text));
                 let url_warning = warning.map(|warning| Arc::from([warning]));
+                let name = url::safe_name(url, url::node_name(info.addr()));
                 Ok(Self {
                     url_warning,
-                    ..Self::from_connection_info(info, dialer)
+                    ..Self::from_connection_info(name, info, dialer)
                 })
             }
             #[cfg(feature = "cluster")]
@@ -201,8 +203,7 @@ impl RedisNode {
         }
     }
 
-    fn from_connection_info(info: ConnectionInfo, dialer: Dialer) -> Self {
-        let name = url::node_name(info.addr());
+    fn from_connection_info(name: String, info: ConnectionInfo, dialer: Dialer) -> Self {
         Self::new(name, false, dialer, move |dialer, progress| {
             let info = info.clone();
             async move { RedisSession::open(&dialer, &info, ServerRole::Plain, &progress).await }

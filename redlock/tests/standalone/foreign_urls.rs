@@ -1,6 +1,6 @@
 //! URLs that other Redis clients read, and this crate must not misread.
 
-use redlock::RedisNode;
+use redlock::{ConfigError, RedisNode};
 
 use crate::support::secrets::{ENDS, output_without_passwords};
 use crate::support::{logs, unguarded};
@@ -54,6 +54,24 @@ fn parameters_that_agree_with_the_url_get_no_warning() {
         "unix:///run/redis.sock?db=5&user=me&pass=secret",
     ] {
         assert_eq!(warning(url), None, "{url}");
+    }
+}
+
+#[test]
+fn nodes_with_masked_names_are_still_told_apart() {
+    for start in ["unix:///run/redis -", "redis+sentinel://host/locks "] {
+        let build = |ends: [&str; 2]| {
+            unguarded()
+                .nodes(ends.map(|end| [start, end].concat()))
+                .build()
+        };
+        let shown = format!("{:?}", build(ENDS).unwrap());
+        assert!(!ENDS.iter().any(|end| shown.contains(end)), "{shown}");
+        let error = build([ENDS[0]; 2]).unwrap_err();
+        assert!(
+            matches!(error, ConfigError::DuplicateNode { .. }),
+            "{error}"
+        );
     }
 }
 

@@ -214,10 +214,20 @@ pub fn lock_nodes(urls: &[String]) -> LockNodes {
     )
 }
 
-/// Like [`lock_nodes`], but in the form that version 0.1.3 stored, which still includes some
-/// cluster and Sentinel passwords.
-pub(super) fn lock_nodes_in_legacy_form(urls: &[String]) -> LockNodes {
-    LockNodes::new(urls.iter().map(|url| strip_credentials(url)), LEASE)
+/// Like [`lock_nodes`], in the other forms that a database may have stored for the same nodes. A
+/// space in a Sentinel's service can also be written as `%20`, and the form of version 0.1.3 still
+/// includes some cluster and Sentinel passwords.
+pub(super) fn lock_nodes_in_other_forms(urls: &[String]) -> [LockNodes; 3] {
+    let respelled = |from, to| {
+        let respell = |url: &String| {
+            // The path starts after the third slash.
+            let path = url.splitn(4, '/').nth(3).unwrap_or_default();
+            url[..url.len() - path.len()].to_owned() + &path.replace(from, to)
+        };
+        lock_nodes(&Vec::from_iter(urls.iter().map(respell)))
+    };
+    let with_passwords = LockNodes::new(urls.iter().map(|url| strip_credentials(url)), LEASE);
+    [respelled(" ", "%20"), respelled("%20", " "), with_passwords]
 }
 
 /// Removes the credentials from a cluster or Sentinel URL. This is done by hand, because a URL with
@@ -266,7 +276,10 @@ mod tests {
         let plain = "redis+sentinel://a:1,b:2/locks";
         let with_logins = "redis+sentinel://me:one@a:1,b:2/locks?sentinel_password=two";
         assert_eq!(nodes(plain), nodes(with_logins));
-        assert_eq!(nodes(plain), lock_nodes_in_legacy_form(&[plain.to_owned()]));
+        assert_eq!(
+            nodes(plain),
+            lock_nodes_in_other_forms(&[plain.to_owned()])[2]
+        );
         assert_ne!(nodes(plain), nodes("redis+sentinel://a:1,b:2/locks/3"));
         assert_eq!(
             nodes("rediss+cluster://:one@a:1,b:2"),

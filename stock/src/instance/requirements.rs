@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 
 use super::config::{Config, LockSource, Mode};
-use super::lock_nodes::{lock_nodes, lock_nodes_in_legacy_form};
+use super::lock_nodes::{lock_nodes, lock_nodes_in_other_forms};
 use crate::error_chain::chain;
 use crate::settings::{RepositoryKind, SettingsError};
 use crate::store::{DatabaseUrl, Store, StoreError};
@@ -104,7 +104,7 @@ async fn check_lock_nodes_match(
         Err(StoreError::ReadOnly(_)) => return Ok(()),
         agreed => agreed.with_context(|| format!("cannot query {database}"))?,
     };
-    if agreed == mine || agreed == lock_nodes_in_legacy_form(nodes) {
+    if agreed == mine || lock_nodes_in_other_forms(nodes).contains(&agreed) {
         return Ok(());
     }
     let before = if agreed == lock_nodes(&[]) {

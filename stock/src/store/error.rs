@@ -113,6 +113,21 @@ impl StoreError {
         Self::ReadOnly(Arc::new(Driver::InvalidArgument(reason)))
     }
 
+    /// Replaces a message of the server that repeats the name of the database.
+    pub(super) fn without_database_name(self) -> Self {
+        let (Self::MissingDatabase(error) | Self::Other(error)) = &self else {
+            return self;
+        };
+        let (construct, reason): (ErrorConstructor, _) = match mysql_error_number(error) {
+            Some(1049) => (Self::MissingDatabase, "unknown database '***'"),
+            Some(1044) => (Self::Other, "this user has no access to database '***'"),
+            Some(1059 | 1102 | 1300) => (Self::Other, "incorrect database name '***'"),
+            _ => return self,
+        };
+        let reason = format!("{reason}; check that no flag or setting follows its name in the URL");
+        construct(Arc::new(Driver::InvalidArgument(reason)))
+    }
+
     /// Whether a statement took longer than it was allowed to. Unlike after other conflicts, its
     /// transaction continues.
     pub(super) fn is_statement_timeout(&self) -> bool {

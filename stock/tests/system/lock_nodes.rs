@@ -100,19 +100,24 @@ async fn a_cluster_shard_used_as_lock_node_logs_advice_to_use_the_cluster_url() 
     }
 }
 
-/// 0.1.3 has stored the hash of such a URL with its password.
+/// 0.1.3 has stored the hash of such a URL with its password, and 0.1.10 needed `%20` for a space.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_instance_accepts_the_sentinel_lock_nodes_stored_by_an_earlier_release() {
-    let backend = Backend::sqlite().await;
     let [first, second] = [(); 2].map(|()| Port::draw().unwrap());
-    let url = format!(
-        "redis+sentinel://:hush@{},{}/locks",
-        first.addr(),
-        second.addr()
-    );
-    let stored = LockNodes::new([&url], LEASE);
-    backend.store.agree_on_lock_nodes(&stored).await.unwrap();
-    let settings = [("DATABASE_URL", &*backend.url), ("REDLOCK_NODES", &*url)];
-    let service = Service::start(&settings).await;
-    service.client.get("/healthz").await.ok();
+    let hosts = format!("{}, {}", first.addr(), second.addr());
+    for (stored_login, stored_service, service) in [
+        (":hush@", "locks", "locks"),
+        ("", "my locks", "my locks"),
+        ("", "my locks", "my%20locks"),
+        ("", "my%20locks", "my locks"),
+    ] {
+        let backend = Backend::sqlite().await;
+        let stored = format!("redis+sentinel://{stored_login}{hosts}/{stored_service}");
+        let stored = LockNodes::new([stored], LEASE);
+        backend.store.agree_on_lock_nodes(&stored).await.unwrap();
+        let url = format!("redis+sentinel://:hush@{hosts}/{service}");
+        let settings = [("DATABASE_URL", &*backend.url), ("REDLOCK_NODES", &*url)];
+        let service = Service::start(&settings).await;
+        service.client.get("/healthz").await.ok();
+    }
 }

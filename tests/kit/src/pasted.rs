@@ -8,7 +8,7 @@ use rand::seq::IndexedRandom as _;
 pub const PASSWORD_ENDS: [&str; 2] = ["QXVZ", "ZJQX"];
 
 /// `_` stands for white space, and `PW` for the password.
-const FORMS: [&str; 21] = [
+const FORMS: [&str; 23] = [
     "redli_--tls_-h_127.0.0.1_-a_PW",
     "redis-cli_-u_SCHEME://127.0.0.1:1_--pass_PW",
     "mysql_-pPW_-h_127.0.0.1:1",
@@ -30,6 +30,8 @@ const FORMS: [&str; 21] = [
     "SCHEME:/me:PW@127.0.0.1:1",
     "SCHEME//me:PW@127.0.0.1:1",
     "SCHEME://127.0.0.1:1/0;auth=PW",
+    "SCHEME://127.0.0.1:1/shop_-pPW",
+    "unix:///nowhere.sock;password=PW",
 ];
 
 /// Returns command lines, flags, connection strings and broken URLs of this `scheme`, each with a

@@ -51,6 +51,11 @@ impl HostFailure {
         Self { server, error }
     }
 
+    #[cfg(feature = "cluster")]
+    pub(super) fn mask_server(&mut self) {
+        "***".clone_into(&mut self.server);
+    }
+
     pub(super) fn no_response(role: &str, server: &ConnectionInfo) -> Self {
         Self::new(role, server, NodeError::new(Cause::Timeout, "no response"))
     }

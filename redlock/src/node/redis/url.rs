@@ -14,6 +14,7 @@ use url::{Position, Url};
 
 pub use self::masking::mask_urls;
 use self::masking::masked;
+pub(super) use self::masking::safe_name;
 pub use self::text::{has_tls, split_urls};
 use self::text::{has_words_after_address, is_unambiguous_address_list, keep_tls, scheme};
 use crate::error::ConfigError;
@@ -68,6 +69,8 @@ pub(super) struct ClusterUrl {
     pub(super) name: String,
     /// The hosts in the URL. There is at least one, and all have the same login and TLS mode.
     pub(super) seeds: Vec<ConnectionInfo>,
+    /// Whether messages must not name the seeds, which may be the end of a password.
+    pub(super) hides_seeds: bool,
 }
 
 #[cfg(feature = "cluster")]
@@ -88,18 +91,18 @@ impl ClusterUrl {
             return Err("the URL has a parameter, but a cluster takes none".to_owned());
         }
         Ok(Self {
-            name: parts.scheme_and_hosts(),
+            name: safe_name(url, parts.scheme_and_hosts()),
             seeds: parts.servers()?,
+            hides_seeds: masking::may_have_secret_in_address(url),
         })
     }
 }
 
-/// Rejects a URL of any kind that was pasted together with flags or a password.
+/// Rejects a URL of any kind that cannot connect, because flags or a password were pasted after it.
 pub(super) fn reject_further_words(url: &str) -> Result<(), ConfigError> {
     if scheme(url).is_some() && has_words_after_address(url) {
         let reason = format!(
-            "further words follow the address; encode any space that belongs to the URL as %20, \
-             and {}",
+            "further words follow the address; {}",
             providers::URL_PER_NODE_ADVICE
         );
         return Err(invalid_url(url, reason));

@@ -1,6 +1,6 @@
 //! No output shows a password that a server repeats.
 
-use testkit::RedisServer;
+use testkit::{RedisServer, Sentinel};
 
 use crate::support::cli::{assert_status, output, unconfigured_command};
 use crate::support::secrets::{ENDS, output_without_passwords};
@@ -40,6 +40,14 @@ async fn a_password_that_the_server_echoes_in_an_error_is_not_printed() {
         command
     });
     assert_status(&right.await, 0);
+}
+
+#[tokio::test]
+async fn a_password_that_is_pasted_after_a_sentinels_service_is_not_printed() {
+    let sentinel = Sentinel::start("").await.unwrap();
+    let url = format!("{} -a {}", sentinel.service_url(), ENDS.concat());
+    let text = output_without_passwords(&PREFLIGHT, Some(&url), &[69]).await;
+    assert!(text.contains("the service `***` is unknown"), "{text}");
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 //! secrets.
 
 use redlock::{Cause, LockError};
-use testkit::{PATIENCE, RedisServer};
+use testkit::{PATIENCE, RedisServer, Sentinel};
 
 use crate::support::users::{rules_of_the_guide, user};
 use crate::support::{LONG_TTL, SECOND, command, failures, lock_keys, take_many, unguarded};
@@ -150,19 +150,38 @@ async fn a_key_of_the_wrong_type_fails_only_the_node_that_has_it() {
 
 #[tokio::test]
 async fn locks_work_over_a_unix_socket() {
-    let folder = tempfile::tempdir().unwrap();
-    let socket = folder.path().join("redis.sock");
-    let path = socket.to_str().unwrap();
-    let server = RedisServer::builder()
-        .arg("--unixsocket")
-        .arg(path)
-        .start()
-        .await
-        .unwrap();
-    let redlock = unguarded()
-        .nodes([format!("unix://{path}")])
-        .build()
-        .unwrap();
+    for name in ["redis.sock", "redis -1/r.sock", ".sockets/my app/r.sock"] {
+        let folder = tempfile::tempdir().unwrap();
+        let socket = folder.path().join(name);
+        std::fs::create_dir_all(socket.parent().unwrap()).unwrap();
+        let path = socket.to_str().unwrap();
+        let builder = RedisServer::builder().arg("--unixsocket").arg(path);
+        assert_locks_on(&builder.start().await.unwrap(), &format!("unix://{path}")).await;
+    }
+}
+
+#[tokio::test]
+async fn a_password_and_a_sentinels_service_may_have_spaces() {
+    let server = RedisServer::start().await.unwrap();
+    let rules = ["on", ">1234 -abcd", ">p@ss -word", "~*", "&*", "+@all"];
+    command(&server, &[&["ACL", "SETUSER", "app"][..], &rules].concat()).await;
+    for login in ["app:1234 -abcd", "app:p@ss -word"] {
+        assert_locks_on(&server, &url(&server, login)).await;
+    }
+    let monitor = format!(
+        "sentinel monitor \"my locks\" 127.0.0.1 {} 1",
+        server.port()
+    );
+    let sentinel = Sentinel::start(&monitor).await.unwrap();
+    let url = format!(
+        "redis+sentinel://app:1234 -abcd@{}/my locks",
+        sentinel.addr()
+    );
+    assert_locks_on(&server, &url).await;
+}
+
+async fn assert_locks_on(server: &RedisServer, url: &str) {
+    let redlock = unguarded().nodes([url]).build().unwrap();
     let guard = redlock.lock("order:42").await.unwrap();
     assert_eq!(server.keys("order:42").await, ["order:42"]);
     guard.release().await.unwrap();

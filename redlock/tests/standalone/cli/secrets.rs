@@ -118,11 +118,19 @@ async fn the_cli_never_prints_the_password_in_a_pasted_command_line_or_connectio
         format!("redis://127.0.0.1\n{password}"),
         format!("redis+sentinel://127.0.0.1:1/locks '{password}'"),
         format!("unix:///nowhere -a {password}"),
+        format!("unix:///nowhere password {password}"),
         format!("unix:///nowhere.sock password {password}"),
+        format!("unix:/nowhere.sock\t{password}"),
+        format!("redis://127.0.0.1:1 -a {}.invalid", ENDS.join("@")),
+        format!("redis+cluster://127.0.0.1:1 -a {}.invalid", ENDS.join("@")),
     ]);
     for text in &texts {
-        output_without_passwords(&["preflight"], Some(text), &[64]).await;
-        output_without_passwords(&["preflight", "--nodes", text], None, &[64]).await;
+        // The words can be a part of a valid URL if they follow a name, or have an `@`.
+        let may_be_valid =
+            text.starts_with("unix") || text.contains("sentinel") || text.contains('@');
+        let statuses: &[i32] = if may_be_valid { &[64, 69] } else { &[64] };
+        output_without_passwords(&["preflight"], Some(text), statuses).await;
+        output_without_passwords(&["preflight", "--nodes", text], None, statuses).await;
         output_without_passwords(&["preflight", text], None, &[64]).await;
     }
 }

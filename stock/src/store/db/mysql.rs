@@ -122,7 +122,8 @@ pub(super) async fn open(
             hosts.monitor_and_switch_hosts(commits.clone()).boxed(),
         )
     } else {
-        let (mut connection, options) = connect_to_any_address(&url.options).await?;
+        let connected = connect_to_any_address(&url.options).await;
+        let (mut connection, options) = connected.map_err(|error| url.mask_error(error))?;
         check_server(&mut connection).await?;
         let status = with_timeout(
             DATABASE_RESPONSE_TIMEOUT,

@@ -10,6 +10,8 @@ use sqlx::ConnectOptions as _;
 use sqlx::mysql::MySqlConnectOptions;
 use url::Url;
 
+use crate::store::StoreError;
+
 /// The allowed forms of a database URL, for error messages.
 pub const ALLOWED: &str =
     "mysql://user:password@host:port/database, mariadb://… or sqlite:path/to/file";
@@ -70,6 +72,8 @@ pub struct MySqlUrl {
     /// The other hosts, each with its port.
     other_hosts: Vec<(String, u16)>,
     shown: String,
+    /// Whether the name of the database may contain a password that was pasted after the URL.
+    hides_database: bool,
 }
 
 // Declare the URL unwind-safe, because released programs may pass it through `catch_unwind`. The
@@ -95,6 +99,15 @@ impl DatabaseUrl {
 impl MySqlUrl {
     pub(in crate::store) fn has_several_hosts(&self) -> bool {
         !self.other_hosts.is_empty()
+    }
+
+    /// Makes the error of a failed connection safe to show.
+    pub(in crate::store) fn mask_error(&self, error: StoreError) -> StoreError {
+        if self.hides_database {
+            error.without_database_name()
+        } else {
+            error
+        }
     }
 
     /// The options of the driver for each host, in the order of the URL.
@@ -264,16 +277,6 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
     {
         return Err(PERCENT_ENCODING_ADVICE.into());
     }
-    // The server would repeat a pasted password in its error about an unknown database.
-    if path.contains('=')
-        || path
-            .split_whitespace()
-            .skip(1)
-            .any(|word| word.starts_with('-'))
-    {
-        let advice = "in its name, write a space as %20 and = as %3D";
-        return Err(format!("a flag or setting follows the database; {advice}"));
-    }
     let (login, hosts) = server.split_at(server.rfind('@').map_or(0, |at| at + 1));
     let first_host = hosts.split(',').next().unwrap_or_default();
     let with_first_host = format!("{scheme}://{login}{first_host}{rest}");
@@ -296,8 +299,8 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
             .any(|known| known == name)
         {
             // Hide a name that may be a part of the password.
-            let is_hidden = name.contains('@') || has_words_or_settings(text);
-            let shown = if is_hidden { "" } else { &*name };
+            let is_hidden = name.contains('@') || has_words_or_settings(rest);
+            let shown = if is_hidden { "***" } else { &*name };
             return Err(format!(
                 "the parameter `{shown}` is unknown (supported: {KNOWN_MYSQL_URL_PARAMETERS})"
             ));
@@ -307,13 +310,17 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
     let options: MySqlConnectOptions = with_first_host
         .parse()
         .map_err(|_| String::from("a part of it cannot be read"))?;
-    // A password may have been pasted after the URL, and become a part of the database's name.
-    let shown = Some(mask_url(text)).filter(|shown| !has_words_or_settings(shown));
+    // A password may have been pasted after the URL, and become a part of the database's name. If
+    // it has an `@`, its end has become the host.
+    let is_host_in_secret = login.contains(" -") && url.port().is_none();
+    let shown =
+        Some(mask_url(text)).filter(|shown| !has_words_or_settings(shown) && !is_host_in_secret);
     // Turn off the driver's statement log, because statements contain hundreds of rows.
     Ok(MySqlUrl {
         options: Box::new(options.disable_statement_logging()),
         other_hosts,
         shown: shown.unwrap_or_else(|| mask_urls(text)),
+        hides_database: has_words_or_settings(path),
     })
 }
 

@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 use reqwest::Method;
 use serde_json::json;
-use testkit::{RedisServer, eventually};
+use testkit::{RedisServer, SqlServer, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::http::http_client;
@@ -151,6 +151,56 @@ async fn no_response_and_no_log_line_of_the_service_shows_a_secret() {
         "{log}"
     );
     assert_hidden(&log, "log");
+}
+
+/// The server repeats the name of a database that it cannot open.
+#[tokio::test]
+async fn a_database_may_have_spaces_but_a_password_that_is_pasted_after_it_is_not_shown() {
+    let server = SqlServer::start().await.unwrap();
+    let user = "CREATE USER app@'%' IDENTIFIED BY '1234 -abcd'";
+    server.query("", user).await.unwrap();
+    let address = server.addr();
+    let app = format!("app:1234 -abcd@{address}");
+    let migrate = async |url: &str| {
+        run(
+            &["migrate"],
+            &[("DATABASE_URL", url), ("RUST_LOG", "trace")],
+        )
+        .await
+    };
+    for name in ["shop - Copy", "a=b"] {
+        server.create_database(name).await.unwrap();
+        let grant = format!("GRANT ALL ON `{name}`.* TO app@'%'");
+        server.query("", &grant).await.unwrap();
+        let output = migrate(&format!("mysql://{app}/{name}")).await;
+        assert!(output.status.success(), "{output:?}");
+    }
+
+    let mut texts = testkit::pasted_passwords("mysql", &mut testkit::seeded_rng());
+    let password = testkit::PASSWORD_ENDS.concat();
+    let paths = [
+        format!("shop password {password}"),
+        format!("shop\n{}", password.repeat(30)),
+    ];
+    texts.extend(paths.map(|path| format!("mysql://127.0.0.1:1/{path}")));
+    for path in texts
+        .iter()
+        .filter_map(|text| text.strip_prefix("mysql://127.0.0.1:1/"))
+    {
+        for start in [
+            format!("root@{address}"),
+            app.clone(),
+            format!("{app},{address}"),
+        ] {
+            let output = migrate(&format!("mysql://{start}/{path}")).await;
+            let said = format!("{output:?}");
+            let is_shown = testkit::PASSWORD_ENDS.iter().any(|end| said.contains(end));
+            assert!(
+                !output.status.success() && !is_shown,
+                "{start}/{path}: {said}"
+            );
+        }
+    }
 }
 
 /// Such a server repeats the login in its answer.

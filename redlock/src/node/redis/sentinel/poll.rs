@@ -17,6 +17,7 @@ use crate::node::redis::advice::{ServerRole, plain_scheme};
 use crate::node::redis::hosts::Address;
 use crate::node::redis::introspect;
 use crate::node::redis::session::RedisSession;
+use crate::node::redis::url::sentinel::SentinelUrl;
 
 /// How long connecting may take, unless the node timeout is longer. This leaves time for a second
 /// lookup of the host name.
@@ -152,12 +153,7 @@ impl SentinelClient<'_> {
     ) -> Result<Vote, NodeError> {
         let limit = RESPONSE_TIMEOUT.max(self.board.dialer.node_timeout());
         let is_silent = |_| NodeError::new(Cause::Timeout, "no response");
-        let asking = send_query(
-            &mut session,
-            &self.board.url.service,
-            query,
-            self.knew_the_service,
-        );
+        let asking = send_query(&mut session, &self.board.url, query, self.knew_the_service);
         let result = timeout(limit, asking).await.map_err(is_silent)?;
         if !matches!(&result, Err(error) if *error.cause() == Cause::Refused) {
             self.session = Some(session);
@@ -169,11 +165,11 @@ impl SentinelClient<'_> {
 /// Sends the commands of `query` in one round trip.
 async fn send_query(
     session: &mut RedisSession,
-    service: &str,
+    url: &SentinelUrl,
     query: Query,
     knew_the_service: bool,
 ) -> Result<Vote, NodeError> {
-    let command = |name| redis::cmd("SENTINEL").arg(name).arg(service).clone();
+    let command = |name| redis::cmd("SENTINEL").arg(name).arg(&url.service).clone();
     let asked_at = Clock::System.now();
     // Ask for the details first. If the Sentinel switches between the two commands, the old address
     // must not get the new epoch.
@@ -185,7 +181,7 @@ async fn send_query(
     let Some((host, port)) = address else {
         let error = NodeError::new(
             Cause::Protocol,
-            format!("the service `{service}` is unknown"),
+            format!("the service `{}` is unknown", url.shown_service),
         );
         // If the Sentinel knew the service before, it is probably between `SENTINEL REMOVE` and
         // `SENTINEL MONITOR`, so the error is temporary.

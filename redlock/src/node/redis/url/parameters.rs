@@ -7,6 +7,7 @@
 use redis::{ConnectionAddr, ConnectionInfo};
 use url::Url;
 
+use super::masking::may_have_secret_in_address;
 use super::{SENTINEL_FORM, node_name};
 
 /// The values with which other clients turn an option off.
@@ -18,10 +19,13 @@ const SECRET_NAME_PARTS: [&str; 6] = ["pass", "pwd", "auth", "token", "secret", 
 ///
 /// Fails if another client would read the URL as another database, or as one with TLS.
 pub(super) fn check_parameters(url: &str, info: &ConnectionInfo) -> Result<Option<String>, String> {
+    let mut ignored = IgnoredParameters {
+        may_be_in_secret: may_have_secret_in_address(url),
+        ..IgnoredParameters::default()
+    };
     let Ok(url) = Url::parse(url) else {
         return Ok(None);
     };
-    let mut ignored = IgnoredParameters::default();
     for (given, value) in url.query_pairs() {
         let (name, value) = (given.to_lowercase(), value.to_lowercase());
         let is_understood = match (&*name, info.addr()) {

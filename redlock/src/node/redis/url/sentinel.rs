@@ -2,6 +2,7 @@
 
 use redis::{ConnectionInfo, RedisConnectionInfo};
 
+use super::masking::{may_have_secret_in_address, safe_name};
 use super::parts::UrlParts;
 use super::{SENTINEL_FORM, invalid_url};
 use crate::error::ConfigError;
@@ -16,6 +17,8 @@ pub(in crate::node::redis) struct SentinelUrl {
     /// The Sentinels, each with the login from the URL's parameters. There is at least one.
     pub(in crate::node::redis) sentinels: Vec<ConnectionInfo>,
     pub(in crate::node::redis) service: String,
+    /// The service for messages, masked if it may contain a password.
+    pub(in crate::node::redis) shown_service: String,
     /// The login and the database on the primary.
     pub(in crate::node::redis) primary: RedisConnectionInfo,
 }
@@ -52,9 +55,14 @@ impl SentinelUrl {
             }
         }
         Ok(Self {
-            name: format!("{}/{service}", parts.scheme_and_hosts()),
+            name: safe_name(url, format!("{}/{service}", parts.scheme_and_hosts())),
             sentinels,
             service: percent_decode(service),
+            shown_service: percent_decode(if may_have_secret_in_address(url) {
+                "***"
+            } else {
+                service
+            }),
             primary,
         })
     }

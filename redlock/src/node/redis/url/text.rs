@@ -53,22 +53,31 @@ pub(super) fn is_command_line(text: &str) -> bool {
     words.any(|word| word.starts_with('-') && word.len() > 1)
 }
 
-/// Whether further words follow the address in `url`. A URL parser would take them for a part of
-/// the host, the login or the path, and the node's name would show them.
+/// Whether further words follow the hosts or the database in `url`. They are allowed in a login,
+/// and in the path of a socket or a Sentinel's service.
 pub(super) fn has_words_after_address(url: &str) -> bool {
-    let (_, rest) = url.split_once("://").unwrap_or_default();
-    let rest = rest.split('?').next().unwrap_or(rest).replace(", ", ",");
-    let Some((first, others)) = rest.split_once(char::is_whitespace) else {
-        return false;
-    };
-    let place = first.rsplit('@').next().unwrap_or(first);
-    let hosts = place.split('/').next().unwrap_or(place);
-    // A password and the folders of a socket may have spaces, so there only a flag counts.
-    let may_have_spaces = others.contains('@') || (hosts.is_empty() && !place.contains(".sock"));
-    let is_rest_of_url = |word: &str| word.starts_with([':', ',', '/', '#']);
-    let next_word = others.split_whitespace().next();
-    let has_word = !may_have_spaces && !next_word.is_none_or(is_rest_of_url);
-    (hosts.is_empty() || is_address_list(hosts)) && (has_word || is_command_line(others))
+    let (authority, path) = authority_and_path(url);
+    let hosts = authority.rsplit('@').next().unwrap_or(authority);
+    let scheme = scheme(url).unwrap_or_default().to_ascii_lowercase();
+    let is_path_a_name = scheme.ends_with("unix") || scheme.ends_with("+sentinel");
+    starts_with_address_and_word(&[hosts, if is_path_a_name { "" } else { path }].concat())
+}
+
+/// Whether `text` starts with hosts, perhaps with a path, and continues with a separate word.
+pub(super) fn starts_with_address_and_word(text: &str) -> bool {
+    let text = text.replace(", ", ",");
+    let mut words = text.split_whitespace();
+    let hosts = words.next().and_then(|place| place.split('/').next());
+    let is_rest_of_url = |word: &str| word.starts_with([':', ',', '/']);
+    hosts.is_some_and(is_address_list) && !words.next().is_none_or(is_rest_of_url)
+}
+
+/// Returns the login with the hosts, and the path with its first slash.
+pub(super) fn authority_and_path(url: &str) -> (&str, &str) {
+    let (_, rest) = url.split_once(':').unwrap_or_default();
+    let rest = rest.strip_prefix("//").unwrap_or(rest);
+    let rest = rest.split(['?', '#']).next().unwrap_or(rest);
+    rest.split_at(rest.find('/').unwrap_or(rest.len()))
 }
 
 /// Returns the text before `://`, if it can be a scheme.

@@ -82,7 +82,7 @@ impl Cluster {
         let hosts_of = |identity| Hosts::new(&self.url.seeds, Arc::clone(dialer), identity);
         let hosts = hosts_of(Arc::clone(&self.identity.lock()));
         self.start_host_check(hosts.identity(), dialer);
-        match ask_seeds(hosts.seeds()).await {
+        match ask_seeds(hosts.seeds(), &self.url).await {
             Err(error) if identity::is_foreign_cluster_error(&error) => {}
             result => return Ok((hosts, result?)),
         }
@@ -93,7 +93,7 @@ impl Cluster {
         // Start over with an empty identity. The old connections keep the old one, so they never
         // mix the two clusters.
         let hosts = hosts_of(Arc::default());
-        let entry = ask_seeds(hosts.seeds()).await?;
+        let entry = ask_seeds(hosts.seeds(), &self.url).await?;
         self.start_host_check(hosts.identity(), dialer);
         self.warnings.record_cluster_switch();
         Ok((hosts, entry))
@@ -120,7 +120,7 @@ async fn find_known_server(hosts: &Hosts) -> Option<EntryPoint> {
 }
 
 /// Returns the first response of `seeds`. Fails at once if one of them belongs to another cluster.
-async fn ask_seeds(seeds: &[Arc<Host>]) -> Result<EntryPoint, NodeError> {
+async fn ask_seeds(seeds: &[Arc<Host>], url: &ClusterUrl) -> Result<EntryPoint, NodeError> {
     let ask = |number: usize| async move { (number, fetch_entry_point(&seeds[number]).await) };
     let mut asking: FuturesUnordered<_> = (0..seeds.len()).map(ask).collect();
     let silent = |seed: &Arc<Host>| HostFailure::no_response("host", seed.info());
@@ -135,6 +135,9 @@ async fn ask_seeds(seeds: &[Arc<Host>]) -> Result<EntryPoint, NodeError> {
             limit = OTHER_HOSTS_TIMEOUT_AFTER_REJECTION;
         }
         failures[number] = HostFailure::new("host", seeds[number].info(), error);
+    }
+    if url.hides_seeds {
+        failures.iter_mut().for_each(HostFailure::mask_server);
     }
     Err(combine_failures(&failures))
 }

@@ -52,8 +52,8 @@ impl HostFollower {
         data_loss: DataLossSignal,
     ) -> Result<Self, StoreError> {
         let hosts = url.connect_options_per_host();
-        let monitors = hosts.iter().cloned().enumerate().map(HostMonitor::new);
-        let mut monitors: Vec<_> = monitors.collect();
+        let monitor = |(host, options)| HostMonitor::new(url.clone(), host, options);
+        let mut monitors: Vec<_> = hosts.iter().cloned().enumerate().map(monitor).collect();
         let reports = join_all(monitors.iter_mut().map(|monitor| monitor.check(&[]))).await;
         let checks = reports.iter().cloned();
         let chooser = HostChooser::new(

@@ -60,6 +60,7 @@ fn an_invalid_database_url_is_rejected_with_the_reason() {
     assert!(error("stock.db").contains("no scheme"));
     assert!(error("mysql://root@localhost:3306").contains("names no database"));
     assert!(error("mysql://root@h/d?ssl_mode=REQUIRED").contains("`ssl_mode`"));
+    assert!(error("mysql://root:YWJj==@h/d?ssl_mode=REQUIRED").contains("`ssl_mode`"));
     assert!(error("mysql://root@h/d?ssl-mode=maybe").contains("cannot be read"));
     assert!(error("postgres://h/d").contains(ALLOWED));
 }
@@ -120,8 +121,8 @@ fn errors_for_malformed_database_urls_never_show_the_password() {
         "mysql://me:secret@host/d?ssl-mode=secret",
         "mysql://me:secret==@host",
         "mysql://host -psecret",
-        "mysql://host/d -psecret",
-        "mysql://host/d;password=secret",
+        "mysql://host/d -pse?cret",
+        "mysql://host/d;password=se?cret",
         "mysql://host/d?tls -psecret",
         "sqlite:host.db?key=secret",
     ] {

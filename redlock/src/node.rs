@@ -31,7 +31,7 @@ pub(crate) use self::primary::{CONFIRMATION_TTL, MIN_SAFE_DOWN_AFTER};
 pub use self::redis::TlsFiles;
 #[cfg(feature = "redis")]
 #[doc(hidden)]
-pub use self::redis::{has_tls, mask_urls, script, split_urls};
+pub use self::redis::{has_tls, mask_argument, mask_urls, script, split_urls};
 pub use self::request::{KeyState, Reply, Request};
 pub(crate) use self::responder::{Recipient, Response};
 pub use self::responder::{Responder, Subscriber};

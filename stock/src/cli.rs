@@ -201,12 +201,9 @@ fn exit_with_usage_error(error: &clap::Error) -> ! {
         std::process::exit(USAGE_EXIT_STATUS.into());
     }
     let plain = error.to_string();
-    // An unexpected argument of several words or settings may be a pasted command line or
-    // connection string.
-    let is_pasted = |text: &str| text.contains(char::is_whitespace) || text.contains(['=', ':']);
     let shown = match error.get(ContextKind::InvalidArg).map(ToString::to_string) {
-        Some(text) if error.kind() == ErrorKind::UnknownArgument && is_pasted(&text) => {
-            plain.replace(&text, "***")
+        Some(text) if error.kind() == ErrorKind::UnknownArgument => {
+            redlock::node::mask_argument(&plain, &text)
         }
         _ => plain.clone(),
     };

@@ -44,7 +44,7 @@ use self::threads::BlockingThreads;
 #[cfg(feature = "tls-no-provider")]
 pub use self::tls::TlsFiles;
 use self::url::UrlKind;
-pub use self::url::{has_tls, mask_urls, split_urls};
+pub use self::url::{has_tls, mask_argument, mask_urls, split_urls};
 use crate::clock::Clock;
 use crate::error::{Cause, ConfigError, NodeError};
 use crate::node::connection::{ConnectProgress, ConnectStep, Connection, Transport};

@@ -133,12 +133,9 @@ fn redact_secrets(error: &clap::Error, message: &str) -> String {
         return "error: an argument is PEM text; --cacert, --cert and --key take the name of a file\n"
             .to_owned();
     }
-    // An unexpected argument of several words or settings may be a pasted command line or
-    // connection string.
-    let is_pasted = |text: &str| text.contains(char::is_whitespace) || text.contains(['=', ':']);
     let message = match error.get(ContextKind::InvalidArg).map(ToString::to_string) {
-        Some(text) if error.kind() == ErrorKind::UnknownArgument && is_pasted(&text) => {
-            message.replace(&text, "***")
+        Some(text) if error.kind() == ErrorKind::UnknownArgument => {
+            redlock::node::mask_argument(message, &text)
         }
         _ => message.to_owned(),
     };

@@ -12,9 +12,9 @@ mod text;
 use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo};
 use url::{Position, Url};
 
-pub use self::masking::mask_urls;
 use self::masking::masked;
 pub(super) use self::masking::safe_name;
+pub use self::masking::{mask_argument, mask_urls};
 pub use self::text::{has_tls, split_urls};
 use self::text::{has_words_after_address, is_unambiguous_address_list, keep_tls, scheme};
 use crate::error::ConfigError;

@@ -177,6 +177,12 @@ async fn errors_of_commands_say_what_to_do() {
         (&["health", "--timeout=3s"], 2, "1 to 60 seconds"),
         (&["import", "-", "--from-line=x"], 2, "a line number"),
         (
+            &["import", "-", "--column", "sku=Artikel", "quantity=Bestand"],
+            2,
+            "unexpected argument 'quantity=***' found",
+        ),
+        (&["import", "-", " "], 2, "unexpected argument '***' found"),
+        (
             &["cache", "clear", "--redis-host", "localhost:6379"],
             2,
             "set REDIS_PORT",

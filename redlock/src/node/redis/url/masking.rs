@@ -19,6 +19,28 @@ pub fn mask_urls(list: &str) -> String {
         .join(",")
 }
 
+/// Masks an unexpected `argument` where a usage error quotes it, if it has several words or a
+/// setting, as a pasted command line or connection string does.
+#[must_use]
+pub fn mask_argument(message: &str, argument: &str) -> String {
+    if !argument.contains(char::is_whitespace) && !argument.contains(['=', ':']) {
+        return message.to_owned();
+    }
+    // Keep the name of a setting, but not the start of a password such as `c2VjcmV0==`.
+    let (name, value) = argument.split_once('=').unwrap_or_default();
+    let is_word = |text: &str| !text.is_empty() && text.chars().all(char::is_alphanumeric);
+    let is_lower_case =
+        !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');
+    let shown = if is_lower_case || (is_word(name) && is_word(value)) {
+        format!("{name}=***")
+    } else {
+        "***".to_owned()
+    };
+    message
+        .replace(&format!("'{argument}'"), &format!("'{shown}'"))
+        .replace(&format!("'-- {argument}'"), &format!("'-- {shown}'"))
+}
+
 /// Returns the `name` of the node at `url`, or a masked form if the name may contain a secret. A
 /// number tells masked names apart, because a manager takes equal names for the same server.
 pub(in crate::node::redis) fn safe_name(url: &str, name: String) -> String {

@@ -1,7 +1,7 @@
 //! What the command says about the key or the server that is in its way.
 
 use serde_json::{Value, json};
-use testkit::{RedisCluster, RedisServer, Sentinel};
+use testkit::{RedisCluster, RedisServer, Sentinel, eventually};
 
 use crate::support::cli::{assert_status, manager, output, redlock, script, stderr, stdout};
 use crate::support::secrets::ENDS;
@@ -37,6 +37,40 @@ async fn a_nested_run_warns_if_an_outer_run_holds_its_name() {
             said.contains("the outer `redlock run` holds `x`"),
             "{line}: {said}"
         );
+    }
+}
+
+#[tokio::test]
+async fn a_nested_reader_warns_if_a_writer_waits_for_the_outer_run() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let (outer, writer) = (manager(&servers), manager(&servers));
+    let _held = (
+        outer.lock_shared(["x", "y"]).await.unwrap(),
+        outer.lock("z").await.unwrap(),
+    );
+    let helpers = async {
+        eventually(async || outer.try_lock_shared("x").await.is_err()).await;
+        for (line, status, warnings) in [
+            ("run x --shared --if-held skip -- false", 0, 1),
+            ("run x --shared --wait 100ms -- true", 75, 1),
+            ("run y --shared -- true", 0, 0),
+            ("run y z --shared --if-held skip -- false", 0, 0),
+        ] {
+            let mut helper = redlock(&servers, &Vec::from_iter(line.split(' ')));
+            helper.env("REDLOCK_RESOURCE", "x\ny");
+            let output = output(helper).await;
+            assert_status(&output, status);
+            let said = stderr(&output);
+            assert_eq!(
+                said.matches("the outer `redlock run` holds").count(),
+                warnings,
+                "{line}: {said}"
+            );
+        }
+    };
+    tokio::select! {
+        () = helpers => {}
+        ended = writer.lock("x").wait(None) => panic!("{ended:?}"),
     }
 }
 

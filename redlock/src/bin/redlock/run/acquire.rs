@@ -11,7 +11,10 @@ use tokio::time::sleep;
 
 use crate::options::{IfHeld, Run, Wait};
 use crate::output::{self, FatalError, Output, RESTART_GUARD_OFF_FLAG};
-use crate::run::conflicts::{blocking_names, warn_if_outer_run_holds_lock};
+use crate::run::conflicts::{
+    blocking_names, names_shared_with_outer_runs, warn_if_outer_run_holds_lock,
+    warn_if_writer_waits_for_outer_run,
+};
 use crate::run::target::LockTarget;
 
 /// After waiting this long for the lock, we print the reason, and then check it again at this
@@ -37,6 +40,9 @@ pub(crate) async fn acquire_or_skip(
     output: Output,
 ) -> Result<Option<Guard>, FatalError> {
     let acquiring = async {
+        if let Some(guard) = try_to_join_outer_readers(redlock, target, options, output).await {
+            return Ok(Some(guard));
+        }
         let acquired = match options.wait {
             _ if options.if_held == IfHeld::Skip => {
                 return acquire_unless_held(redlock, target, options, output).await;
@@ -67,6 +73,29 @@ pub(crate) async fn acquire_or_skip(
         guard.renew_fast();
     }
     Ok(guard)
+}
+
+/// Makes a first attempt if an outer run holds the same shared lock. Only an attempt shows whether
+/// a writer waits for that run, and so keeps this one out.
+async fn try_to_join_outer_readers(
+    redlock: &Redlock,
+    target: &LockTarget<'_>,
+    options: &Run,
+    output: Output,
+) -> Option<Guard> {
+    let shared = names_shared_with_outer_runs(target);
+    if shared.is_empty() {
+        return None;
+    }
+    let acquired = with_min_hold(target.non_waiting_request(redlock), options).await;
+    if let Err(LockError::Contended {
+        may_be_waiting_writer: true,
+        ..
+    }) = acquired
+    {
+        warn_if_writer_waits_for_outer_run(redlock, target, &shared, output).await;
+    }
+    acquired.ok()
 }
 
 /// Waits up to `wait` for the lock. If the time runs out and no holder is known, this makes a final

@@ -45,11 +45,38 @@ pub(crate) async fn warn_if_outer_run_holds_lock(
         }
         blocked.extend(held);
     }
-    output.warn(&format!(
+    output.warn(&outer_run_warning(&blocked, ""));
+}
+
+/// Returns the names of a shared `target` that an outer run has locked too.
+pub(crate) fn names_shared_with_outer_runs(target: &LockTarget<'_>) -> Vec<String> {
+    let (LockTarget::Shared(names), Some(outer)) = (target, names_locked_by_outer_runs()) else {
+        return Vec::new();
+    };
+    let shared = outer.lines().filter(|name| names.contains(name));
+    shared.map(str::to_owned).collect()
+}
+
+/// Call this when a writer has blocked the shared `target`. Warns if that writer holds none of its
+/// names, because it then waits for the outer run that has these `shared` names.
+pub(crate) async fn warn_if_writer_waits_for_outer_run(
+    redlock: &Redlock,
+    target: &LockTarget<'_>,
+    shared: &[String],
+    output: Output,
+) {
+    let names = &target.alternative_resources()[0];
+    if read_blocking_names(redlock, target, names).await.is_empty() {
+        output.warn(&outer_run_warning(shared, " while a writer waits"));
+    }
+}
+
+fn outer_run_warning(names: &[String], when: &str) -> String {
+    format!(
         "the outer `redlock run` holds `{}`, and locks are not reentrant, so this run cannot \
-         acquire it; lock each name only once",
-        output::escape_name(&blocked.join(", "))
-    ));
+         acquire it{when}; lock each name only once",
+        output::escape_name(&names.join(", "))
+    )
 }
 
 /// Returns the names that prevented locking `target`. If it has several names, only those that are

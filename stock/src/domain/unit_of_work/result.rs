@@ -56,7 +56,10 @@ pub enum Rejection {
         order_id: OrderId,
         keys: Vec<StockKey>,
     },
-    #[error("order {order_id} was first locked with a different customer, or with none")]
+    #[error(
+        "order {order_id} was first locked with a different customer, or with none; to change the \
+         customer, move the units to a new order (see \"Merging carts\" in docs/recipes.md)"
+    )]
     #[non_exhaustive]
     OtherCustomer { order_id: OrderId },
     #[error("order {order_id} was never locked, or was pruned")]

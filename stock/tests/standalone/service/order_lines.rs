@@ -119,7 +119,7 @@ async fn order_requests_with_invalid_lines_customers_or_limits_are_rejected() {
         (
             "1/lock",
             json!({"customer": "ann", "lines": [line]}),
-            "a different customer, or with none",
+            "or with none; to change the customer, move the units to a new order (see \"Merging carts\"",
         ),
         (
             "2/lock",

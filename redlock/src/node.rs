@@ -64,6 +64,12 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
     /// Returns the name used in errors, inspections and logs. It must be unique within a manager.
     fn name(&self) -> &str;
 
+    /// The name by which a manager finds duplicate nodes. It may contain a secret.
+    #[doc(hidden)]
+    fn unmasked_name(&self) -> &str {
+        self.name()
+    }
+
     /// Tells the node about its peers, before its first request.
     ///
     /// From then on, the node itself must reject new locks for the length of [`Peers::quarantine`]

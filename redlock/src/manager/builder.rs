@@ -338,7 +338,7 @@ fn check_nodes(nodes: &[Arc<dyn Node>], guard: RestartGuard) -> Result<(), Confi
     for (index, node) in nodes.iter().enumerate() {
         if let Some(first) = nodes[..index]
             .iter()
-            .find(|first| first.name() == node.name())
+            .find(|first| first.unmasked_name() == node.unmasked_name())
         {
             let (first, second) = (first.name().to_owned(), node.name().to_owned());
             return Err(ConfigError::DuplicateNode { first, second });

@@ -43,7 +43,7 @@ use self::session::RedisSession;
 use self::threads::BlockingThreads;
 #[cfg(feature = "tls-no-provider")]
 pub use self::tls::TlsFiles;
-use self::url::UrlKind;
+use self::url::{NodeName, UrlKind};
 pub use self::url::{has_tls, mask_argument, mask_urls, split_urls};
 use crate::clock::Clock;
 use crate::error::{Cause, ConfigError, NodeError};
@@ -90,6 +90,7 @@ use crate::rng::Rng;
 /// instead.
 pub struct RedisNode {
     connection: Connection<RedisSession>,
+    unmasked_name: String,
     dialer: Arc<Dialer>,
     url_warning: Option<Arc<[Warning]>>,
     #[cfg(feature = "cluster")]
@@ -154,7 +155,8 @@ impl RedisNode {
     #[expect(clippy::needless_pass_by_value, reason = "the signature is public")]
     pub fn from_client(client: Client) -> Self {
         let info = client.get_connection_info().clone();
-        Self::from_connection_info(url::node_name(info.addr()), info, Dialer::new())
+        let name = NodeName::plain(url::node_name(info.addr()));
+        Self::from_connection_info(name, info, Dialer::new())
     }
 
     fn from_url(url: &str, dialer: Dialer) -> Result<Self, ConfigError> {
@@ -164,7 +166,7 @@ impl RedisNode {
                 let url::ServerUrl { info, warning } = url::parse(url)?;
                 let warning = warning.map(|text| Warning::new(WarningKind::Advice, text));
                 let url_warning = warning.map(|warning| Arc::from([warning]));
-                let name = url::safe_name(url, url::node_name(info.addr()));
+                let name = NodeName::of(url, url::node_name(info.addr()));
                 Ok(Self {
                     url_warning,
                     ..Self::from_connection_info(name, info, dialer)
@@ -203,7 +205,7 @@ impl RedisNode {
         }
     }
 
-    fn from_connection_info(name: String, info: ConnectionInfo, dialer: Dialer) -> Self {
+    fn from_connection_info(name: NodeName, info: ConnectionInfo, dialer: Dialer) -> Self {
         Self::new(name, false, dialer, move |dialer, progress| {
             let info = info.clone();
             async move { RedisSession::open(&dialer, &info, ServerRole::Plain, &progress).await }
@@ -225,7 +227,7 @@ impl RedisNode {
         let find = Arc::new(find);
         let threads = BlockingThreads::new();
         Self::new(
-            name.into(),
+            NodeName::plain(name.into()),
             false,
             Dialer::new(),
             move |dialer, progress| {
@@ -280,22 +282,27 @@ impl RedisNode {
     {
         let factory = Arc::new(connect);
         let threads = BlockingThreads::new();
-        Self::new(name.into(), true, Dialer::new(), move |_, progress| {
-            let connecting = run_factory_on_blocking_thread(&factory, &threads, &progress);
-            let routed = |connection: C| {
-                let for_counting = connection.clone();
-                RedisSession::with_cluster_routing(
-                    move |command| {
-                        Box::pin(cluster::send_via_cluster_client(
-                            connection.clone(),
-                            command,
-                        ))
-                    },
-                    |is_sharded| cluster::detect_sharding(for_counting, is_sharded),
-                )
-            };
-            connecting.map_ok(routed).boxed()
-        })
+        Self::new(
+            NodeName::plain(name.into()),
+            true,
+            Dialer::new(),
+            move |_, progress| {
+                let connecting = run_factory_on_blocking_thread(&factory, &threads, &progress);
+                let routed = |connection: C| {
+                    let for_counting = connection.clone();
+                    RedisSession::with_cluster_routing(
+                        move |command| {
+                            Box::pin(cluster::send_via_cluster_client(
+                                connection.clone(),
+                                command,
+                            ))
+                        },
+                        |is_sharded| cluster::detect_sharding(for_counting, is_sharded),
+                    )
+                };
+                connecting.map_ok(routed).boxed()
+            },
+        )
     }
 
     /// Returns a warning that lists the ignored parameters of the node's URL, if there are any.
@@ -317,7 +324,7 @@ impl RedisNode {
     }
 
     fn new(
-        name: String,
+        name: NodeName,
         is_cluster: bool,
         dialer: impl Into<Arc<Dialer>>,
         connect: impl Fn(Arc<Dialer>, ConnectProgress) -> ConnectFuture + Send + Sync + 'static,
@@ -331,7 +338,8 @@ impl RedisNode {
             is_cluster,
         };
         Self {
-            connection: Connection::new(name.into(), transport),
+            connection: Connection::new(name.shown.into(), transport),
+            unmasked_name: name.unmasked,
             dialer,
             url_warning: None,
             #[cfg(feature = "cluster")]
@@ -371,6 +379,10 @@ where
 impl Node for RedisNode {
     fn name(&self) -> &str {
         self.connection.name()
+    }
+
+    fn unmasked_name(&self) -> &str {
+        &self.unmasked_name
     }
 
     fn join(&self, peers: &Peers) {

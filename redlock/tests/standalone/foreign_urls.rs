@@ -1,5 +1,6 @@
 //! URLs that other Redis clients read, and this crate must not misread.
 
+use redlock::node::Node as _;
 use redlock::{ConfigError, RedisNode};
 
 use crate::support::secrets::{ENDS, output_without_passwords};
@@ -67,11 +68,22 @@ fn nodes_with_masked_names_are_still_told_apart() {
         };
         let shown = format!("{:?}", build(ENDS).unwrap());
         assert!(!ENDS.iter().any(|end| shown.contains(end)), "{shown}");
-        let error = build([ENDS[0]; 2]).unwrap_err();
+    }
+    for urls in [
+        ["unix:///redis -1/r.sock", "redis+unix:///redis%20-1/r.sock"],
+        [
+            "redis://app:1234 -abcd@host",
+            "redis://app:1234 -abcd@host/1",
+        ],
+    ] {
+        let error = unguarded().nodes(urls).build().unwrap_err();
         assert!(
             matches!(error, ConfigError::DuplicateNode { .. }),
             "{error}"
         );
+    }
+    for url in ["unix:///my app/redis.socket", "unix:///a=b/r.sock"] {
+        assert_eq!(RedisNode::open(url).unwrap().name(), url);
     }
 }
 

@@ -113,8 +113,8 @@ impl StoreError {
         Self::ReadOnly(Arc::new(Driver::InvalidArgument(reason)))
     }
 
-    /// Replaces a message of the server that repeats the name of the database.
-    pub(super) fn without_database_name(self) -> Self {
+    /// Replaces a message of the server that repeats the database or a parameter of the URL.
+    pub(super) fn without_parts_of_url(self) -> Self {
         let (Self::MissingDatabase(error) | Self::Other(error)) = &self else {
             return self;
         };
@@ -122,9 +122,12 @@ impl StoreError {
             Some(1049) => (Self::MissingDatabase, "unknown database '***'"),
             Some(1044) => (Self::Other, "this user has no access to database '***'"),
             Some(1059 | 1102 | 1300) => (Self::Other, "incorrect database name '***'"),
+            Some(1064 | 1115 | 1273 | 1298) => {
+                (Self::Other, "incorrect charset, collation or time zone")
+            }
             _ => return self,
         };
-        let reason = format!("{reason}; check that no flag or setting follows its name in the URL");
+        let reason = format!("{reason}; check that no flag or setting follows the URL");
         construct(Arc::new(Driver::InvalidArgument(reason)))
     }
 

@@ -1,6 +1,7 @@
 //! Parses node URLs, and derives node names that contain no secrets.
 
 mod masking;
+mod name;
 mod parameters;
 #[cfg(any(feature = "cluster", feature = "sentinel"))]
 mod parts;
@@ -13,8 +14,8 @@ use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo};
 use url::{Position, Url};
 
 use self::masking::masked;
-pub(super) use self::masking::safe_name;
 pub use self::masking::{mask_argument, mask_urls};
+pub(super) use self::name::NodeName;
 pub use self::text::{has_tls, split_urls};
 use self::text::{has_words_after_address, is_unambiguous_address_list, keep_tls, scheme};
 use crate::error::ConfigError;
@@ -66,7 +67,7 @@ pub(super) struct ServerUrl {
 #[cfg(feature = "cluster")]
 pub(super) struct ClusterUrl {
     /// The URL without its login.
-    pub(super) name: String,
+    pub(super) name: NodeName,
     /// The hosts in the URL. There is at least one, and all have the same login and TLS mode.
     pub(super) seeds: Vec<ConnectionInfo>,
     /// Whether messages must not name the seeds, which may be the end of a password.
@@ -91,9 +92,9 @@ impl ClusterUrl {
             return Err("the URL has a parameter, but a cluster takes none".to_owned());
         }
         Ok(Self {
-            name: safe_name(url, parts.scheme_and_hosts()),
+            name: NodeName::of(url, parts.scheme_and_hosts()),
             seeds: parts.servers()?,
-            hides_seeds: masking::may_have_secret_in_address(url),
+            hides_seeds: name::may_have_secret_in_address(url),
         })
     }
 }

@@ -94,7 +94,7 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
             &["unexpected argument '***' found"],
         ),
         (&["preflight", "ttl=hush"], NODES, &["'ttl=***'"]),
-        (&["preflight", "hush42=="], NODES, &["argument '***'"]),
+        (&["preflight", "hush=="], NODES, &["argument '***'"]),
         (
             &["run", "-r", "x", "--ttl=me:hush@h", "--", "true"],
             NODES,

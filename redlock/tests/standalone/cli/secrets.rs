@@ -117,6 +117,7 @@ async fn the_cli_never_prints_the_password_in_a_pasted_command_line_or_connectio
         format!("redis://127.0.0.1;password={password}"),
         format!("redis://127.0.0.1\n{password}"),
         format!("redis+sentinel://127.0.0.1:1/locks '{password}'"),
+        format!("redis+sentinel://127.0.0.1:1/locks -a a?{password}=1"),
         format!("unix:///nowhere -a {password}"),
         format!("unix:///nowhere password {password}"),
         format!("unix:///nowhere.sock password {password}"),

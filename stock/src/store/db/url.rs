@@ -72,8 +72,9 @@ pub struct MySqlUrl {
     /// The other hosts, each with its port.
     other_hosts: Vec<(String, u16)>,
     shown: String,
-    /// Whether the name of the database may contain a password that was pasted after the URL.
-    hides_database: bool,
+    /// Whether the database's name or a parameter may end with a password that was pasted after
+    /// it.
+    may_have_pasted_secret: bool,
 }
 
 // Declare the URL unwind-safe, because released programs may pass it through `catch_unwind`. The
@@ -103,8 +104,8 @@ impl MySqlUrl {
 
     /// Makes the error of a failed connection safe to show.
     pub(in crate::store) fn mask_error(&self, error: StoreError) -> StoreError {
-        if self.hides_database {
-            error.without_database_name()
+        if self.may_have_pasted_secret {
+            error.without_parts_of_url()
         } else {
             error
         }
@@ -320,7 +321,7 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
         options: Box::new(options.disable_statement_logging()),
         other_hosts,
         shown: shown.unwrap_or_else(|| mask_urls(text)),
-        hides_database: has_words_or_settings(path),
+        may_have_pasted_secret: has_words_or_settings(rest),
     })
 }
 

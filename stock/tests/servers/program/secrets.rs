@@ -180,6 +180,7 @@ async fn a_database_may_have_spaces_but_a_password_that_is_pasted_after_it_is_no
     let password = testkit::PASSWORD_ENDS.concat();
     let paths = [
         format!("shop password {password}"),
+        format!("a=b?charset=utf8mb4 -p{password}"),
         format!("shop\n{}", password.repeat(30)),
     ];
     texts.extend(paths.map(|path| format!("mysql://127.0.0.1:1/{path}")));

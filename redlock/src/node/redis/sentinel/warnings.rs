@@ -66,7 +66,7 @@ pub(super) fn publish_and_log(
     let has_majority_again = lacked_majority && support == PrimarySupport::Majority;
     *stored = Some(current.into());
     drop(stored);
-    let node = board.url.name.clone();
+    let node = board.url.name.shown.clone();
     background::log_without_blocking(move || {
         for warning in new {
             tracing::warn!(%node, "{}", warning.text);

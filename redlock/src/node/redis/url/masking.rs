@@ -1,11 +1,6 @@
 //! Hides anything in a URL, or in text pasted in its place, that may be a secret.
 
-use parking_lot::Mutex;
-
-use super::text::{
-    authority_and_path, is_address_list, is_command_line, is_unambiguous_address_list, scheme,
-    split_urls, starts_with_address_and_word,
-};
+use super::text::{is_address_list, is_unambiguous_address_list, scheme, split_urls};
 use crate::protocol::truncation::truncate_for_message;
 
 /// Returns a list of URLs in a form that is safe for messages, with users, passwords and parameters
@@ -31,7 +26,7 @@ pub fn mask_argument(message: &str, argument: &str) -> String {
     let is_word = |text: &str| !text.is_empty() && text.chars().all(char::is_alphanumeric);
     let is_lower_case =
         !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');
-    let shown = if is_lower_case || (is_word(name) && is_word(value)) {
+    let shown = if (is_lower_case && !value.starts_with('=')) || (is_word(name) && is_word(value)) {
         format!("{name}=***")
     } else {
         "***".to_owned()
@@ -39,36 +34,6 @@ pub fn mask_argument(message: &str, argument: &str) -> String {
     message
         .replace(&format!("'{argument}'"), &format!("'{shown}'"))
         .replace(&format!("'-- {argument}'"), &format!("'-- {shown}'"))
-}
-
-/// Returns the `name` of the node at `url`, or a masked form if the name may contain a secret. A
-/// number tells masked names apart, because a manager takes equal names for the same server.
-pub(in crate::node::redis) fn safe_name(url: &str, name: String) -> String {
-    static MASKED_NAMES: Mutex<Vec<String>> = Mutex::new(Vec::new());
-    if !may_have_secret_in_address(url) {
-        return name;
-    }
-    let mut names = MASKED_NAMES.lock();
-    let index = names.iter().position(|known| *known == name);
-    let index = index.unwrap_or_else(|| {
-        names.push(name);
-        names.len() - 1
-    });
-    format!("{}({})", masked(url), index + 1)
-}
-
-/// Whether a password may have been pasted after the address, and become a part of this valid URL.
-pub(super) fn may_have_secret_in_address(url: &str) -> bool {
-    let (authority, path) = authority_and_path(url);
-    // In `redis://host:6379 -a pass@word`, the host is `word`.
-    let (login, hosts) = authority.rsplit_once('@').unwrap_or_default();
-    let is_host_in_secret = path.is_empty()
-        && !hosts.contains(':')
-        && login.split('@').any(starts_with_address_and_word);
-    // Words before `.sock` belong to the socket's folders, unless they are flags.
-    let has_words = path.trim_end().contains(char::is_whitespace)
-        && (is_command_line(path) || !path.ends_with(".sock"));
-    is_host_in_secret || has_words || path.contains(['=', ';'])
 }
 
 /// Returns `url` with only its scheme, hosts, ports and path visible, as far as they are well

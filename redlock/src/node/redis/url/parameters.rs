@@ -7,7 +7,7 @@
 use redis::{ConnectionAddr, ConnectionInfo};
 use url::Url;
 
-use super::masking::may_have_secret_in_address;
+use super::name::may_have_secret_in_address;
 use super::{SENTINEL_FORM, node_name};
 
 /// The values with which other clients turn an option off.

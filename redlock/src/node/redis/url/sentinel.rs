@@ -2,7 +2,7 @@
 
 use redis::{ConnectionInfo, RedisConnectionInfo};
 
-use super::masking::{may_have_secret_in_address, safe_name};
+use super::name::{NodeName, may_have_secret_in_address};
 use super::parts::UrlParts;
 use super::{SENTINEL_FORM, invalid_url};
 use crate::error::ConfigError;
@@ -13,7 +13,7 @@ const DEFAULT_PORT: u16 = 26379;
 /// A parsed `redis+sentinel://` URL: the Sentinels, and the service whose primary they monitor.
 pub(in crate::node::redis) struct SentinelUrl {
     /// The URL without logins and database.
-    pub(in crate::node::redis) name: String,
+    pub(in crate::node::redis) name: NodeName,
     /// The Sentinels, each with the login from the URL's parameters. There is at least one.
     pub(in crate::node::redis) sentinels: Vec<ConnectionInfo>,
     pub(in crate::node::redis) service: String,
@@ -44,7 +44,8 @@ impl SentinelUrl {
         let database: u32 = database
             .parse()
             .map_err(|_| "the database after the service name is not a number")?;
-        let login = parse_sentinel_login(parts.query)?;
+        let is_masked = may_have_secret_in_address(url);
+        let login = parse_sentinel_login(parts.query, is_masked)?;
         let servers = parts.servers()?;
         let primary = servers[0].redis_settings().clone().set_db(database.into());
         let mut sentinels: Vec<ConnectionInfo> = Vec::new();
@@ -55,20 +56,19 @@ impl SentinelUrl {
             }
         }
         Ok(Self {
-            name: safe_name(url, format!("{}/{service}", parts.scheme_and_hosts())),
+            name: NodeName::of(url, format!("{}/{service}", parts.scheme_and_hosts())),
             sentinels,
             service: percent_decode(service),
-            shown_service: percent_decode(if may_have_secret_in_address(url) {
-                "***"
-            } else {
-                service
-            }),
+            shown_service: percent_decode(if is_masked { "***" } else { service }),
             primary,
         })
     }
 }
 
-fn parse_sentinel_login(query: &str) -> Result<RedisConnectionInfo, String> {
+fn parse_sentinel_login(
+    query: &str,
+    may_be_in_secret: bool,
+) -> Result<RedisConnectionInfo, String> {
     let mut login = RedisConnectionInfo::default();
     for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
         login = match parameter.split_once('=') {
@@ -85,9 +85,10 @@ fn parse_sentinel_login(query: &str) -> Result<RedisConnectionInfo, String> {
                 return Err(reason.to_owned());
             }
             Some((name, _))
-                if name
-                    .bytes()
-                    .all(|byte| byte.is_ascii_alphabetic() || byte == b'_') =>
+                if !may_be_in_secret
+                    && name
+                        .bytes()
+                        .all(|byte| byte.is_ascii_alphabetic() || byte == b'_') =>
             {
                 return Err(format!("the parameter `{name}` is unknown"));
             }
@@ -122,7 +123,10 @@ mod tests {
         let url = "redis+sentinel://me:a%2Fb@one, [::1]:7/my%20locks/3\
             ?sentinel_password=c+/%26,=&sentinel_username=watcher";
         let url = SentinelUrl::parse(url).unwrap();
-        assert_eq!(url.name, "redis+sentinel://one:26379,[::1]:7/my%20locks");
+        assert_eq!(
+            url.name.shown,
+            "redis+sentinel://one:26379,[::1]:7/my%20locks"
+        );
         assert_eq!(url.service, "my locks");
         let primary = &url.primary;
         assert_eq!(

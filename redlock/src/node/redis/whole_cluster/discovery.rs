@@ -55,7 +55,7 @@ impl Cluster {
         Self {
             identity: Mutex::default(),
             host_check: Mutex::new(None),
-            warnings: Arc::new(Warnings::new(url.name.clone())),
+            warnings: Arc::new(Warnings::new(url.name.shown.clone())),
             url,
         }
     }

@@ -45,16 +45,20 @@ async fn a_nested_reader_warns_if_a_writer_waits_for_the_outer_run() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let (outer, writer) = (manager(&servers), manager(&servers));
     let _held = (
-        outer.lock_shared(["x", "y"]).await.unwrap(),
+        outer.lock_shared(["w", "x", "y"]).await.unwrap(),
         outer.lock("z").await.unwrap(),
     );
     let helpers = async {
-        eventually(async || outer.try_lock_shared("x").await.is_err()).await;
+        eventually(async || {
+            outer.try_lock_shared("w").await.is_err() && outer.try_lock_shared("x").await.is_err()
+        })
+        .await;
         for (line, status, warnings) in [
             ("run x --shared --if-held skip -- false", 0, 1),
             ("run x --shared --wait 100ms -- true", 75, 1),
             ("run y --shared -- true", 0, 0),
             ("run y z --shared --if-held skip -- false", 0, 0),
+            ("run w y --shared --if-held skip -- false", 0, 0),
         ] {
             let mut helper = redlock(&servers, &Vec::from_iter(line.split(' ')));
             helper.env("REDLOCK_RESOURCE", "x\ny");
@@ -70,7 +74,7 @@ async fn a_nested_reader_warns_if_a_writer_waits_for_the_outer_run() {
     };
     tokio::select! {
         () = helpers => {}
-        ended = writer.lock("x").wait(None) => panic!("{ended:?}"),
+        ended = writer.lock(["w", "x"]).wait(None) => panic!("{ended:?}"),
     }
 }
 

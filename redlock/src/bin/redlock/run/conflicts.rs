@@ -57,16 +57,22 @@ pub(crate) fn names_shared_with_outer_runs(target: &LockTarget<'_>) -> Vec<Strin
     shared.map(str::to_owned).collect()
 }
 
-/// Call this when a writer has blocked the shared `target`. Warns if that writer holds none of its
-/// names, because it then waits for the outer run that has these `shared` names.
+/// Warns if a writer keeps readers from the `shared` names without holding any of them, because it
+/// then waits for the outer run.
 pub(crate) async fn warn_if_writer_waits_for_outer_run(
     redlock: &Redlock,
     target: &LockTarget<'_>,
     shared: &[String],
     output: Output,
 ) {
-    let names = &target.alternative_resources()[0];
-    if read_blocking_names(redlock, target, names).await.is_empty() {
+    // Try these names alone, because the writer may want another name of `target`.
+    let names = Resource::from_iter(shared);
+    let is_blocked = redlock.try_lock_shared(&names).await.is_err();
+    if is_blocked
+        && read_blocking_names(redlock, target, &names)
+            .await
+            .is_empty()
+    {
         output.warn(&outer_run_warning(shared, " while a writer waits"));
     }
 }

@@ -18,8 +18,8 @@ const OFF_SALE_STATUS_WARNING: &str = "the other system does not sell this row's
     they will be for sale here; to hold them back, enter a quantity of 0";
 
 const UNREAD_OPEN_ORDERS_WARNING: &str = "this column is not read. If the row's quantity includes \
-    these units, they will be for sale, so subtract them. Name the column that has only the \
-    sellable units with --column available=HEADER, instead of quantity=HEADER";
+    these units, they will be for sale. Subtract them, or choose a column that excludes them with \
+    --column available=HEADER, in place of any quantity=HEADER";
 
 /// The warnings about the rows of a batch, including those that confirm the present stock.
 pub(super) async fn for_rows(

@@ -238,7 +238,8 @@ async fn is_count_already_applied(
     key: StockKey,
     expected: Quantity,
 ) -> Result<bool, Error> {
-    let log = inventory.log(key, None, PageSize::default()).await?;
+    // Box this rare call, because every row's future would otherwise be large and slow to move.
+    let log = Box::pin(inventory.log(key, None, PageSize::default())).await?;
     let mut entries = log.items.iter().map(|logged| &logged.item.entry);
     let last =
         entries.find(|entry| entry.version == 0 || entry.before.stock() != entry.after.stock());

@@ -278,6 +278,7 @@ $ post /v1/orders/30/deduct '{"request_id": "30-parcel"}'
 {"records":[{…"stock":94,"available_stock":90,…}]} 200
 $ printf 'sku,counted\nCUP,94\n' | stock import - --apply
 …0 created, 0 reset, 1 unchanged
+control total: 94 units in the file; the import adds 0 and removes 0
 $ post /v1/orders/31/deduct '{"request_id": "31-parcel"}'
 {"records":[{…"stock":90,"available_stock":90,"locked_stock":0,"reserved_stock":0,…}]} 200
 $ stock check

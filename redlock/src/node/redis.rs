@@ -282,27 +282,23 @@ impl RedisNode {
     {
         let factory = Arc::new(connect);
         let threads = BlockingThreads::new();
-        Self::new(
-            NodeName::plain(name.into()),
-            true,
-            Dialer::new(),
-            move |_, progress| {
-                let connecting = run_factory_on_blocking_thread(&factory, &threads, &progress);
-                let routed = |connection: C| {
-                    let for_counting = connection.clone();
-                    RedisSession::with_cluster_routing(
-                        move |command| {
-                            Box::pin(cluster::send_via_cluster_client(
-                                connection.clone(),
-                                command,
-                            ))
-                        },
-                        |is_sharded| cluster::detect_sharding(for_counting, is_sharded),
-                    )
-                };
-                connecting.map_ok(routed).boxed()
-            },
-        )
+        let name = NodeName::plain(name.into());
+        Self::new(name, true, Dialer::new(), move |_, progress| {
+            let connecting = run_factory_on_blocking_thread(&factory, &threads, &progress);
+            let routed = |connection: C| {
+                let for_counting = connection.clone();
+                RedisSession::with_cluster_routing(
+                    move |command| {
+                        Box::pin(cluster::send_via_cluster_client(
+                            connection.clone(),
+                            command,
+                        ))
+                    },
+                    |is_sharded| cluster::detect_sharding(for_counting, is_sharded),
+                )
+            };
+            connecting.map_ok(routed).boxed()
+        })
     }
 
     /// Returns a warning that lists the ignored parameters of the node's URL, if there are any.

@@ -70,8 +70,6 @@ pub(super) struct ClusterUrl {
     pub(super) name: NodeName,
     /// The hosts in the URL. There is at least one, and all have the same login and TLS mode.
     pub(super) seeds: Vec<ConnectionInfo>,
-    /// Whether messages must not name the seeds, which may be the end of a password.
-    pub(super) hides_seeds: bool,
 }
 
 #[cfg(feature = "cluster")]
@@ -94,7 +92,6 @@ impl ClusterUrl {
         Ok(Self {
             name: NodeName::of(url, parts.scheme_and_hosts()),
             seeds: parts.servers()?,
-            hides_seeds: name::may_have_secret_in_address(url),
         })
     }
 }

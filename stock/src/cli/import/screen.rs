@@ -205,9 +205,9 @@ impl<'a> Screen<'a> {
             let has_placeholder = survey.warehouses.contains(warehouse);
             if may_be_about_any || has_placeholder || expected.contains(warehouse) {
                 self.warn(format_args!(
-                    "the file has no readable row for warehouse {warehouse} with a quantity or an \
-                     existing record. It may be cut off, so --absent zero leaves that warehouse's \
-                     units on sale. If the warehouse is empty, list one of its items with 0"
+                    "the file has no readable row for warehouse {warehouse} (one with a quantity or \
+                     an existing record) and may be cut off, so --absent zero leaves that \
+                     warehouse's units on sale. If it is empty, list one of its items with 0"
                 ));
             }
         }

@@ -12,7 +12,7 @@ use crate::files::quoting::quoted;
 use crate::files::read::columns::ColumnRole;
 use crate::files::read::file::StockFile;
 use crate::files::read::reader::RowReader;
-use crate::files::read::rows::{ListedUnits, RecordName, Row, RowEntry};
+use crate::files::read::rows::{QuantityCell, RecordName, Row, RowEntry};
 use crate::inventory::{Error, Inventory, MAX_NEW_RECORDS};
 use crate::store::DatabaseUrl;
 
@@ -49,7 +49,7 @@ pub(super) struct Listing {
     /// The warehouses of the rows that have a quantity or name an existing record. Any other row
     /// may be a placeholder, such as `Nothing to report`.
     pub(super) warehouses: BTreeSet<Id>,
-    /// The records of all rows but the empty ones.
+    /// The records of the rows whose quantity is not empty.
     pub(super) records: Vec<StockKey>,
     /// The records of the rows with an empty quantity, each with the first such line.
     pub(super) empty_rows: HashMap<StockKey, u64>,
@@ -73,7 +73,7 @@ pub(super) struct BatchReader<'a> {
     pub(super) size: usize,
     pub(super) rows: RowReader<'a>,
     pub(super) own_changes: OwnChanges,
-    /// If set, collects what the rows list.
+    /// The records and warehouses listed so far. Only the first pass of a stock count needs them.
     pub(super) listing: Option<Listing>,
 }
 
@@ -238,11 +238,11 @@ impl<'a> StoredBatchData<'a> {
             return;
         };
         let has_record = || self.keys(name).any(|key| self.records.contains_key(&key));
-        if entry.units == ListedUnits::Number || has_record() {
+        if entry.quantity_cell == QuantityCell::Number || has_record() {
             listing.warehouses.insert(name.warehouse_id);
         }
         for key in self.keys(name) {
-            if entry.units == ListedUnits::Empty {
+            if entry.quantity_cell == QuantityCell::Empty {
                 listing.empty_rows.entry(key).or_insert(entry.line);
             } else {
                 listing.records.push(key);

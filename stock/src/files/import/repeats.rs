@@ -225,7 +225,7 @@ impl RepeatFinder {
         };
         let variant_id = new_sku.map_or(resolved.variant_id, |_| row.name.variant_id);
         let variant = variant_id.ok_or(&row.name.sku);
-        if has_say_in_product(resolved, file) {
+        if gives_or_takes_product(resolved, file) {
             self.products_of_variants
                 .add(row.line, variant, row.product_id, row.product_id);
         }
@@ -314,7 +314,7 @@ impl RepeatFinder {
 }
 
 /// Whether a row gives its variant a product, or needs one from the variant's other rows.
-fn has_say_in_product(resolved: &ResolvedRow, file: &StockFile) -> bool {
+fn gives_or_takes_product(resolved: &ResolvedRow, file: &StockFile) -> bool {
     let is_new = resolved.record.is_none();
     if file.options.regroup {
         return is_new || resolved.row.product_id.is_some();

@@ -3,8 +3,8 @@
 //! A sum alone shows nothing, because a shelf can hold as much as all others together. Neither does
 //! a label, which may be a supplier's name, nor one record with both. A label marks subtotals if it
 //! comes with the sum in at least half of the records that have it. All its rows then count as
-//! subtotals, even where a recount has changed the sum. A label that a record has in all its rows
-//! is a name there, because a subtotal needs other rows to sum up.
+//! subtotals, even where a recount has changed the sum. If all rows of a record have the label, the
+//! record counts against it, because a subtotal needs other rows to sum up.
 
 use std::collections::{HashMap, HashSet};
 
@@ -57,8 +57,10 @@ impl SubtotalFinder {
             .copied()
             .collect();
         let (all, together) = (sum(parts), sum(&labelled));
-        for label in shared.into_iter().filter(|_| all != 0) {
-            *self.votes.entry(label).or_default() -= 1;
+        if all != 0 {
+            for label in shared {
+                *self.votes.entry(label).or_default() -= 1;
+            }
         }
         let rest = all - together;
         let has_sum = together == rest || labelled.iter().any(|part| units_of(part) == rest);

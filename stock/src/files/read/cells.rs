@@ -17,7 +17,7 @@ use super::number::{
     may_be_rounded, parse_negative_number, parse_whole_number,
 };
 use super::options::Negative;
-use super::rows::{ListedUnits, RecordName, Row, RowEntry, SignedUnits};
+use super::rows::{QuantityCell, RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
 use super::sums::{self, RowsAbove};
 use super::table::{QuoteIssue, TextRow};
@@ -115,7 +115,7 @@ impl<'a> RowCells<'a> {
             } else {
                 Vec::new()
             },
-            units: self.listed_units(),
+            quantity_cell: self.quantity_cell(),
             cells_hash: hasher.hash_one(&self.cells),
             warnings,
         }
@@ -127,17 +127,17 @@ impl<'a> RowCells<'a> {
             .ok()?
     }
 
-    fn listed_units(&self) -> ListedUnits {
+    fn quantity_cell(&self) -> QuantityCell {
         let positions =
             [ColumnRole::Quantity, ColumnRole::Expected].map(|role| self.position(role));
         let has_number = |at: &_| matches!(self.parse_quantity_at(*at), Ok(Some(_)));
         let is_empty = |at: &_| is_one_of(self.text(*at), &EMPTY_QUANTITY_WORDS);
         if positions.iter().any(has_number) {
-            ListedUnits::Number
+            QuantityCell::Number
         } else if positions.iter().all(is_empty) {
-            ListedUnits::Empty
+            QuantityCell::Empty
         } else {
-            ListedUnits::Other
+            QuantityCell::Other
         }
     }
 

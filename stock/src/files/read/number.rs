@@ -27,7 +27,7 @@ const MAX_ZERO_PADDED_EXPONENT: usize = 8;
 pub(super) const NO_QUANTITY_WORDS: [&str; 5] =
     ["", "not stocked", "parent", "instock", "in stock"];
 
-/// Those of the [`NO_QUANTITY_WORDS`] that may also stand for a sold-out item.
+/// The [`NO_QUANTITY_WORDS`] that a report may also print for a sold-out item.
 pub(super) const EMPTY_QUANTITY_WORDS: [&str; 2] = ["", "not stocked"];
 
 /// What Wix writes for 0.

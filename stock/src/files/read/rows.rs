@@ -21,14 +21,14 @@ pub(crate) struct RowEntry<T> {
     /// For a row without a `name`, if rows are added up: the variants that it may name, in any
     /// warehouse.
     pub(crate) guesses: Vec<RecordName>,
-    pub(crate) units: ListedUnits,
+    pub(crate) quantity_cell: QuantityCell,
     pub(crate) cells_hash: u64,
     pub(crate) warnings: Vec<RowProblem>,
 }
 
 /// What a row has as its quantity or expected stock, even if its other cells are invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ListedUnits {
+pub(crate) enum QuantityCell {
     Number,
     /// Nothing, which may mean "sold out" as well as "not counted".
     Empty,
@@ -56,7 +56,7 @@ impl<T> RowEntry<T> {
             content: self.content.and_then(|row| row.map(convert).transpose()),
             name: self.name,
             guesses: self.guesses,
-            units: self.units,
+            quantity_cell: self.quantity_cell,
             cells_hash: self.cells_hash,
             warnings: self.warnings,
         }
@@ -104,7 +104,7 @@ pub(crate) struct HeldBackUnits {
 pub(crate) struct UnreadUnits {
     pub(crate) position: usize,
     pub(crate) text: String,
-    /// `u64::MAX` if the text is no whole number, because any number of units may be meant.
+    /// `u64::MAX` if the text is not a whole number, so that the row always gets its warning.
     pub(crate) units: u64,
 }
 

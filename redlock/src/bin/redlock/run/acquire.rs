@@ -75,8 +75,8 @@ pub(crate) async fn acquire_or_skip(
     Ok(guard)
 }
 
-/// Makes a first attempt if an outer run holds the same shared lock. Only an attempt shows whether
-/// a writer waits for that run, and so keeps this one out.
+/// If an outer run holds the same shared lock, tries to take it without waiting, and warns if a
+/// writer is in the way. A check before the attempt would miss a writer that arrives in between.
 async fn try_to_join_outer_readers(
     redlock: &Redlock,
     target: &LockTarget<'_>,

@@ -57,8 +57,8 @@ pub(crate) fn names_shared_with_outer_runs(target: &LockTarget<'_>) -> Vec<Strin
     shared.map(str::to_owned).collect()
 }
 
-/// Warns if a writer keeps readers from the `shared` names without holding any of them, because it
-/// then waits for the outer run.
+/// Warns if a writer blocks the `shared` names but holds none of them, which means that it is
+/// waiting for the outer run.
 pub(crate) async fn warn_if_writer_waits_for_outer_run(
     redlock: &Redlock,
     target: &LockTarget<'_>,
@@ -67,7 +67,8 @@ pub(crate) async fn warn_if_writer_waits_for_outer_run(
 ) {
     // Try these names alone, because the writer may want another name of `target`.
     let names = Resource::from_iter(shared);
-    let is_blocked = redlock.try_lock_shared(&names).await.is_err();
+    let attempt = redlock.try_lock_shared(&names).await;
+    let is_blocked = attempt.is_err_and(|error| error.is_contended());
     if is_blocked
         && read_blocking_names(redlock, target, &names)
             .await

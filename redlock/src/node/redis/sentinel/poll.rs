@@ -179,9 +179,14 @@ async fn send_query(
     let address = Option::<(String, u16)>::from_redis_value(address?)
         .map_err(|error| NodeError::new(Cause::Protocol, error.to_string()))?;
     let Some((host, port)) = address else {
+        let service = if url.name.is_masked() {
+            "***"
+        } else {
+            &url.service
+        };
         let error = NodeError::new(
             Cause::Protocol,
-            format!("the service `{}` is unknown", url.shown_service),
+            format!("the service `{service}` is unknown"),
         );
         // If the Sentinel knew the service before, it is probably between `SENTINEL REMOVE` and
         // `SENTINEL MONITOR`, so the error is temporary.

@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use super::masking::masked;
 use super::text::{authority_and_path, is_command_line, starts_with_address_and_word};
 
-/// The name of a node.
+/// A node's name, as messages show it and as the manager compares it.
 #[derive(Clone)]
 pub(in crate::node::redis) struct NodeName {
     pub(in crate::node::redis) shown: String,
@@ -38,8 +38,15 @@ impl NodeName {
             unmasked: name,
         }
     }
+
+    #[cfg(any(feature = "cluster", feature = "sentinel"))]
+    pub(in crate::node::redis) fn is_masked(&self) -> bool {
+        self.shown != self.unmasked
+    }
 }
 
+/// Whether the host or the path of a valid `url` may be part of a password that was pasted after
+/// it.
 pub(super) fn may_have_secret_in_address(url: &str) -> bool {
     let (authority, path) = authority_and_path(url);
     // In `redis://host:6379 -a pass@word`, the host is `word`.
@@ -47,7 +54,7 @@ pub(super) fn may_have_secret_in_address(url: &str) -> bool {
     if path.is_empty() && !hosts.contains(':') {
         return login.split('@').any(starts_with_address_and_word);
     }
-    // Whatever precedes the file name of a socket belongs to its folders, unless it is a flag.
+    // A socket's folders may contain spaces, so only its file name and any flags are suspect.
     let file = path.rsplit('/').next().unwrap_or(path);
     let is_socket = file.ends_with(".sock") || file.ends_with(".socket");
     let tail = if is_socket { file } else { path.trim_end() };

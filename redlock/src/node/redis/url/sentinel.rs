@@ -2,7 +2,7 @@
 
 use redis::{ConnectionInfo, RedisConnectionInfo};
 
-use super::name::{NodeName, may_have_secret_in_address};
+use super::name::NodeName;
 use super::parts::UrlParts;
 use super::{SENTINEL_FORM, invalid_url};
 use crate::error::ConfigError;
@@ -17,8 +17,6 @@ pub(in crate::node::redis) struct SentinelUrl {
     /// The Sentinels, each with the login from the URL's parameters. There is at least one.
     pub(in crate::node::redis) sentinels: Vec<ConnectionInfo>,
     pub(in crate::node::redis) service: String,
-    /// The service for messages, masked if it may contain a password.
-    pub(in crate::node::redis) shown_service: String,
     /// The login and the database on the primary.
     pub(in crate::node::redis) primary: RedisConnectionInfo,
 }
@@ -44,8 +42,8 @@ impl SentinelUrl {
         let database: u32 = database
             .parse()
             .map_err(|_| "the database after the service name is not a number")?;
-        let is_masked = may_have_secret_in_address(url);
-        let login = parse_sentinel_login(parts.query, is_masked)?;
+        let name = NodeName::of(url, format!("{}/{service}", parts.scheme_and_hosts()));
+        let login = parse_sentinel_login(parts.query, name.is_masked())?;
         let servers = parts.servers()?;
         let primary = servers[0].redis_settings().clone().set_db(database.into());
         let mut sentinels: Vec<ConnectionInfo> = Vec::new();
@@ -56,10 +54,9 @@ impl SentinelUrl {
             }
         }
         Ok(Self {
-            name: NodeName::of(url, format!("{}/{service}", parts.scheme_and_hosts())),
+            name,
             sentinels,
             service: percent_decode(service),
-            shown_service: percent_decode(if is_masked { "***" } else { service }),
             primary,
         })
     }

@@ -136,7 +136,7 @@ async fn ask_seeds(seeds: &[Arc<Host>], url: &ClusterUrl) -> Result<EntryPoint, 
         }
         failures[number] = HostFailure::new("host", seeds[number].info(), error);
     }
-    if url.hides_seeds {
+    if url.name.is_masked() {
         failures.iter_mut().for_each(HostFailure::mask_server);
     }
     Err(combine_failures(&failures))

@@ -68,6 +68,8 @@ fn nodes_with_masked_names_are_still_told_apart() {
         };
         let shown = format!("{:?}", build(ENDS).unwrap());
         assert!(!ENDS.iter().any(|end| shown.contains(end)), "{shown}");
+        let [first, second] = ENDS.map(|end| RedisNode::open(&[start, end].concat()).unwrap());
+        assert_ne!(first.name(), second.name());
     }
     for urls in [
         ["unix:///redis -1/r.sock", "redis+unix:///redis%20-1/r.sock"],

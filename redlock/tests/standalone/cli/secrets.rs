@@ -119,6 +119,7 @@ async fn the_cli_never_prints_the_password_in_a_pasted_command_line_or_connectio
         format!("redis+sentinel://127.0.0.1:1/locks '{password}'"),
         format!("redis+sentinel://127.0.0.1:1/locks -a a?{password}=1"),
         format!("unix:///nowhere -a {password}"),
+        format!("unix:///nowhere -a a?{password}=1"),
         format!("unix:///nowhere password {password}"),
         format!("unix:///nowhere.sock password {password}"),
         format!("unix:/nowhere.sock\t{password}"),
@@ -126,14 +127,19 @@ async fn the_cli_never_prints_the_password_in_a_pasted_command_line_or_connectio
         format!("redis+cluster://127.0.0.1:1 -a {}.invalid", ENDS.join("@")),
     ]);
     for text in &texts {
-        // The words can be a part of a valid URL if they follow a name, or have an `@`.
-        let may_be_valid =
-            text.starts_with("unix") || text.contains("sentinel") || text.contains('@');
+        // The words can be part of a valid URL if they follow a socket or a service. After a port,
+        // an `@` can turn them into a login.
+        let (first_word, rest) = text.split_once(char::is_whitespace).unwrap_or_default();
+        let may_be_login = first_word.ends_with("://127.0.0.1:1") && rest.contains('@');
+        let may_be_valid = may_be_login || text.starts_with("unix") || text.contains("sentinel");
         let statuses: &[i32] = if may_be_valid { &[64, 69] } else { &[64] };
         output_without_passwords(&["preflight"], Some(text), statuses).await;
         output_without_passwords(&["preflight", "--nodes", text], None, statuses).await;
         output_without_passwords(&["preflight", text], None, &[64]).await;
     }
+    // Here the parser repeats the argument in a tip.
+    let flag = format!("--pass {password}");
+    output_without_passwords(&["inspect", &flag], None, &[64]).await;
 }
 
 #[tokio::test]

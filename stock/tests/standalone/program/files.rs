@@ -243,6 +243,7 @@ async fn an_interrupted_import_says_where_to_continue() {
     std::fs::write(shop.folder.path().join("file.csv"), &file).unwrap();
     let flags = ["import", "file.csv", "--apply", "--skip-invalid"];
     let mut import = command(&shop.folder, &flags)
+        .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
@@ -251,7 +252,10 @@ async fn an_interrupted_import_says_where_to_continue() {
     let id = Pid::from_raw(import.id().unwrap().try_into().unwrap()).unwrap();
     kill_process(id, Signal::INT).unwrap();
     errors.read_to_string(&mut said).await.unwrap();
-    assert_eq!(import.wait().await.unwrap().code(), Some(1));
+    let output = import.wait_with_output().await.unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    let out = String::from_utf8(output.stdout).unwrap();
+    assert!(out.contains("in this part of the file"), "{out}");
 
     let message = said.lines().last().unwrap();
     let last: usize = message

@@ -22,6 +22,18 @@ fn mysql_and_mariadb_urls_are_accepted_and_shown_without_the_password() {
 }
 
 #[test]
+fn a_password_that_has_become_part_of_a_valid_url_is_not_shown() {
+    for text in [
+        "mysql://host/d -psecret",
+        "mysql://host/d;password=secret",
+        "mysql://host:1 -p@se/cret",
+    ] {
+        let url: DatabaseUrl = text.parse().unwrap();
+        assert!(!format!("{url} {url:?}").contains("cret"), "{url}");
+    }
+}
+
+#[test]
 fn every_form_of_sqlite_url_gives_the_right_file_path() {
     let on_drive = if cfg!(windows) { "C:/x.db" } else { "/C:/x.db" };
     for (text, path) in [

@@ -111,6 +111,10 @@ async fn an_import_without_quantities_does_not_suggest_the_absent_flag() {
     shop.apply("sku,qty\nA,5\nB,5\n").await;
     let said = shop.apply_with("sku,product_id\nA,7\n", &REGROUP).await;
     assert!(!said.is_clean().out.contains("--absent"), "{said:?}");
+    let flags = ["--regroup", "--absent=zero"];
+    shop.import("sku,product_id\nA,7\nB,7\n", &flags)
+        .await
+        .is_clean();
 }
 
 #[tokio::test]

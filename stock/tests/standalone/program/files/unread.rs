@@ -195,6 +195,7 @@ async fn a_count_warns_once_about_an_unread_column_with_the_units_of_open_orders
         shop.apply(file(header))
             .await
             .is(0, "3 created, 0 reset, 0 unchanged")
+            .is(0, &format!("unread columns: `{header}`, `Free`"))
             .has_error(&start, "--column available=HEADER")
             .has_error(&start, "(2 rows: lines 3, 4 `2.000`)")
             .has_messages(1);

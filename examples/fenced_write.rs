@@ -127,12 +127,13 @@ impl Prices {
     async fn open(url: &str) -> anyhow::Result<Self> {
         let pool = MySqlPool::connect(url).await?;
         sqlx::query(
-            "CREATE TABLE IF NOT EXISTS redlock_example_prices \
-             (id BIGINT AUTO_INCREMENT PRIMARY KEY, price BIGINT NOT NULL, fence BIGINT NOT NULL DEFAULT 0)",
+            "CREATE TABLE IF NOT EXISTS redlock_example_items \
+             (id BIGINT AUTO_INCREMENT PRIMARY KEY, price BIGINT NOT NULL, \
+             fence BIGINT NOT NULL DEFAULT 0, writes BIGINT NOT NULL DEFAULT 0)",
         )
         .execute(&pool)
         .await?;
-        let inserted = sqlx::query("INSERT INTO redlock_example_prices (price) VALUES (100)")
+        let inserted = sqlx::query("INSERT INTO redlock_example_items (price) VALUES (100)")
             .execute(&pool)
             .await?;
         let id = i64::try_from(inserted.last_insert_id())?;
@@ -143,7 +144,7 @@ impl Prices {
     /// this token or a larger one has already claimed the row, or if the read finds another token.
     async fn try_claim_and_read_price(&self, token: FencingToken) -> anyhow::Result<Option<i64>> {
         let fence = i64::from(token);
-        let claim = "UPDATE redlock_example_prices SET fence = ? WHERE id = ? AND fence < ?";
+        let claim = "UPDATE redlock_example_items SET fence = ? WHERE id = ? AND fence < ?";
         let claimed = sqlx::query(claim)
             .bind(fence)
             .bind(self.id)
@@ -153,7 +154,7 @@ impl Prices {
         if claimed.rows_affected() == 0 {
             return Ok(None);
         }
-        let read = "SELECT price FROM redlock_example_prices WHERE id = ? AND fence = ?";
+        let read = "SELECT price FROM redlock_example_items WHERE id = ? AND fence = ?";
         Ok(sqlx::query_scalar(read)
             .bind(self.id)
             .bind(fence)
@@ -168,7 +169,9 @@ impl Prices {
         price: i64,
         token: FencingToken,
     ) -> anyhow::Result<bool> {
-        let write = "UPDATE redlock_example_prices SET price = ? WHERE id = ? AND fence = ?";
+        // `writes` makes MySQL count the row even if its price stays the same.
+        let write = "UPDATE redlock_example_items SET price = ?, writes = writes + 1 \
+                     WHERE id = ? AND fence = ?";
         let written = sqlx::query(write)
             .bind(price)
             .bind(self.id)
@@ -180,7 +183,7 @@ impl Prices {
     }
 
     async fn read(&self) -> anyhow::Result<i64> {
-        let read = "SELECT price FROM redlock_example_prices WHERE id = ?";
+        let read = "SELECT price FROM redlock_example_items WHERE id = ?";
         Ok(sqlx::query_scalar(read)
             .bind(self.id)
             .fetch_one(&self.pool)

@@ -1,12 +1,11 @@
-//! A web service that pays each order once, even if a client retries or disconnects, or a copy of
-//! the service crashes or is paused.
+//! A web service that stores one invoice for each order, even if a client retries or disconnects,
+//! or a copy of the service crashes or is paused.
 //!
 //! Set `REDLOCK_NODES`, and start `cargo run -p web -- 127.0.0.1:8080`. Then send `POST
-//! /orders/42/pay` twice at once. The body stands for the card, and `declined` is one that fails.
-//! Copies that you start in the same folder share the files `orders.db` and `provider.db`.
+//! /orders/42/invoice` twice at once. Copies that you start in the same folder share the file
+//! `invoices.db`.
 
 mod orders;
-mod provider;
 
 use std::time::Duration;
 
@@ -18,25 +17,20 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use metrics_exporter_prometheus::PrometheusBuilder;
 use redlock::{LockError, LockState, Redlock};
-use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePool};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 use tokio_util::task::TaskTracker;
 
 use crate::orders::Orders;
-use crate::provider::{Charge, Provider};
 
 const SECOND: Duration = Duration::from_secs(1);
-
-type Reply = Result<(StatusCode, String), ApiError>;
 
 #[derive(Clone)]
 struct Shop {
     redlock: Redlock,
     orders: Orders,
-    provider: Provider,
-    /// The payments under way, for which a shutdown waits.
-    payments: TaskTracker,
+    /// The work under way, for which a shutdown waits.
+    tasks: TaskTracker,
 }
 
 #[tokio::main]
@@ -48,11 +42,10 @@ async fn main() -> anyhow::Result<()> {
     let shop = Shop {
         redlock: redlock.clone(),
         orders: Orders::open().await?,
-        provider: Provider::open().await?,
-        payments: TaskTracker::new(),
+        tasks: TaskTracker::new(),
     };
     let app = Router::new()
-        .route("/orders/{id}/pay", post(pay))
+        .route("/orders/{id}/invoice", post(invoice))
         .route("/orders/{id}/lock", get(state))
         .route("/ready", get(ready))
         .route("/metrics", get(async move || metrics.render()))
@@ -66,41 +59,37 @@ async fn main() -> anyhow::Result<()> {
         .with_graceful_shutdown(async move { terminate.recv().await.unwrap_or_default() })
         .await?;
     // `close` does not release guards, so first end the tasks that hold one.
-    shop.payments.close();
-    shop.payments.wait().await;
+    shop.tasks.close();
+    shop.tasks.wait().await;
     leader.abort();
     let _ = leader.await;
     redlock.close(2 * SECOND).await;
     Ok(())
 }
 
-async fn pay(State(shop): State<Shop>, Path(id): Path<i64>, card: String) -> Reply {
+async fn invoice(State(shop): State<Shop>, Path(id): Path<i64>) -> Result<String, ApiError> {
     // axum drops a handler whose client disconnects, but a task runs to its end.
-    let payment = shop.payments.spawn(pay_once(shop.clone(), id, card));
-    Ok(match payment.await?? {
-        Charge::Paid => (StatusCode::OK, format!("order {id} is paid")),
-        Charge::Declined => (StatusCode::PAYMENT_REQUIRED, "the card was declined".into()),
-    })
+    let task = shop.tasks.spawn(stored_or_new_invoice(shop.clone(), id));
+    Ok(task.await??)
 }
 
-async fn pay_once(shop: Shop, id: i64, card: String) -> anyhow::Result<Charge> {
+async fn stored_or_new_invoice(shop: Shop, id: i64) -> anyhow::Result<String> {
     let guard = shop.redlock.try_lock(format!("order:{id}")).await?;
-    let mut order = shop.orders.claim_and_read(id, guard.fence()).await?;
-    if order.state != "unpaid" {
-        return Ok(Charge::Paid);
+    if let Some(stored) = shop.orders.claim_and_read(id, guard.fence()).await? {
+        return Ok(stored);
     }
-    // The provider replays a decline, so use a new key after one. All other retries keep their key.
-    let idempotency_key = match order.declines {
-        0 => format!("order-{id}"),
-        declines => format!("order-{id}-{declines}"),
-    };
-    let charge = timeout(60 * SECOND, shop.provider.charge(&card, &idempotency_key)).await??;
-    match charge {
-        Charge::Paid => order.state = "paid".into(),
-        Charge::Declined => order.declines += 1,
-    }
-    shop.orders.write(id, guard.fence(), &order).await?;
-    Ok(charge)
+    let invoice = timeout(60 * SECOND, render_invoice(id)).await?;
+    shop.orders.write(id, guard.fence(), &invoice).await?;
+    Ok(invoice)
+}
+
+/// Stands in for slow work that is harmless to repeat. The file `letterhead.txt` is optional.
+async fn render_invoice(id: i64) -> String {
+    let letterhead = tokio::fs::read_to_string("letterhead.txt").await;
+    let letterhead = letterhead.unwrap_or_default();
+    sleep(SECOND / 2).await;
+    let process = std::process::id();
+    format!("{letterhead}Invoice for order {id}, rendered by process {process}\n")
 }
 
 async fn state(State(shop): State<Shop>, Path(id): Path<i64>) -> (StatusCode, String) {
@@ -128,17 +117,7 @@ async fn lead(redlock: Redlock) {
     }
 }
 
-async fn open_database(file: &str) -> sqlx::Result<SqlitePool> {
-    let options = SqliteConnectOptions::new()
-        .filename(file)
-        .create_if_missing(true)
-        .journal_mode(SqliteJournalMode::Wal)
-        .busy_timeout(60 * SECOND);
-    SqlitePool::connect_with(options).await
-}
-
-/// An error that the client should retry. That cannot pay twice while the provider remembers the
-/// key.
+/// An error that the client should retry.
 struct ApiError(anyhow::Error);
 
 impl<E: Into<anyhow::Error>> From<E> for ApiError {

@@ -1,20 +1,21 @@
 //! Runs copies of the service as processes, and checks that the manual shows its source.
 
+use std::cell::Cell;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
+use sqlx::ConnectOptions as _;
 use sqlx::sqlite::SqliteConnectOptions;
-use sqlx::{ConnectOptions as _, Executor as _, SqliteConnection};
 use tempfile::TempDir;
 use testkit::documents::Document;
 use testkit::{Mode, PATIENCE, Port, Proxy, RedisServer, eventually};
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
+use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
 
-/// The request of the tests that pay one order.
-const PAY: &str = "POST /orders/1/pay";
+const INVOICE: &str = "POST /orders/1/invoice";
 
 /// What the copies of the service share.
 struct Shop {
@@ -32,29 +33,36 @@ impl Shop {
         Self { node, folder }
     }
 
-    async fn connect(&self, file: &str) -> SqliteConnection {
-        let options = SqliteConnectOptions::new().filename(self.folder.path().join(file));
-        options.busy_timeout(PATIENCE).connect().await.unwrap()
+    /// Asks for the invoice, and returns once the service is rendering it. The letterhead is a
+    /// pipe, so the rendering cannot finish until the returned end of the pipe is dropped.
+    async fn begin_slow_invoice(&self, service: &Service) -> (TcpStream, pipe::Sender) {
+        let path = self.folder.path().join("letterhead.txt");
+        let created = Command::new("mkfifo").arg(&path).status().await;
+        assert!(created.unwrap().success());
+        let request = service.begin(INVOICE).await;
+        let letterhead = Cell::new(None);
+        eventually(async || {
+            // Opening fails until the service has opened the other end.
+            let opened = pipe::OpenOptions::new().open_sender(&path);
+            opened.map(|sender| letterhead.set(Some(sender))).is_ok()
+        })
+        .await;
+        std::fs::remove_file(path).unwrap();
+        (request, letterhead.take().unwrap())
     }
 
-    /// Makes every charge wait until the returned connection is dropped.
-    async fn stall_provider(&self) -> SqliteConnection {
-        let mut connection = self.connect("provider.db").await;
-        connection.execute("BEGIN IMMEDIATE").await.unwrap();
-        connection
-    }
-
-    async fn order_state(&self) -> String {
-        let query = sqlx::query_scalar("SELECT state FROM orders");
-        let mut orders = self.connect("orders.db").await;
-        query.fetch_one(&mut orders).await.unwrap()
-    }
-
-    /// Returns how many requests the provider got for each payment that it took.
-    async fn charges(&self) -> Vec<i64> {
-        let query = sqlx::query_scalar("SELECT requests FROM results WHERE is_paid");
-        let mut provider = self.connect("provider.db").await;
-        query.fetch_all(&mut provider).await.unwrap()
+    /// Checks that the order was written once, with an invoice that this process rendered, and that
+    /// each of the services returns that invoice.
+    async fn assert_one_invoice(&self, rendered_by: u32, services: &[&Service]) {
+        let invoice = format!("Invoice for order 1, rendered by process {rendered_by}\n");
+        for service in services {
+            assert_eq!(service.until(INVOICE, 200).await, invoice);
+        }
+        let options = SqliteConnectOptions::new().filename(self.folder.path().join("invoices.db"));
+        let mut orders = options.busy_timeout(PATIENCE).connect().await.unwrap();
+        let stored = sqlx::query_as("SELECT invoice, writes FROM orders");
+        let stored: (String, i64) = stored.fetch_one(&mut orders).await.unwrap();
+        assert_eq!(stored, (invoice, 1));
     }
 }
 
@@ -90,30 +98,11 @@ impl Service {
         service
     }
 
-    /// Sends a request without waiting for its response. A second line is its body.
+    /// Sends a request without waiting for its response.
     async fn begin(&self, request: &str) -> TcpStream {
         let mut stream = TcpStream::connect(self.port.addr()).await.unwrap();
-        let (line, body) = request.split_once('\n').unwrap_or((request, ""));
-        let length = body.len();
-        let request = format!("{line} HTTP/1.0\r\ncontent-length: {length}\r\n\r\n{body}");
+        let request = format!("{request} HTTP/1.0\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
-        stream
-    }
-
-    /// Sends [`PAY`], and returns once the service is calling the provider.
-    async fn begin_payment(&mut self) -> TcpStream {
-        let stream = self.begin(PAY).await;
-        let mut lines = BufReader::new(self.process.stdout.as_mut().unwrap()).lines();
-        let charging = async {
-            while !lines
-                .next_line()
-                .await
-                .unwrap()
-                .unwrap()
-                .starts_with("charging")
-            {}
-        };
-        tokio::time::timeout(PATIENCE, charging).await.unwrap();
         stream
     }
 
@@ -121,12 +110,24 @@ impl Service {
         response(self.begin(request).await).await
     }
 
-    async fn until(&self, request: &str, status: u16) {
-        eventually(async || self.send(request).await.0 == status).await;
+    /// Repeats a request until it gets this status, and returns the body.
+    async fn until(&self, request: &str, status: u16) -> String {
+        let body = Cell::new(String::new());
+        eventually(async || {
+            let (actual, text) = self.send(request).await;
+            body.set(text);
+            actual == status
+        })
+        .await;
+        body.take()
+    }
+
+    fn id(&self) -> u32 {
+        self.process.id().unwrap()
     }
 
     fn signal(&self, signal: Signal) {
-        let id = self.process.id().unwrap().try_into().unwrap();
+        let id = self.id().try_into().unwrap();
         kill_process(Pid::from_raw(id).unwrap(), signal).unwrap();
     }
 
@@ -157,16 +158,15 @@ async fn the_web_example_returns_200_if_free_409_if_locked_and_503_in_an_outage(
     let shop = Shop::open().await;
     let server = &shop.node;
     let service = Service::start(&shop).await;
-    let paid = service.send("POST /orders/1/pay").await;
-    assert_eq!(paid, (200, "order 1 is paid".to_owned()));
+    assert_eq!(service.send(INVOICE).await.0, 200);
     let held = ["SET", "order:2", "ada", "EX", "600"];
     server.command(&held).await.unwrap();
-    assert_eq!(service.send("POST /orders/2/pay").await.0, 409);
+    assert_eq!(service.send("POST /orders/2/invoice").await.0, 409);
     assert_eq!(service.send("GET /orders/2/lock").await.1, "held by ada");
 
     server.kill().await.unwrap();
     service.until("GET /ready", 503).await;
-    assert_eq!(service.send("POST /orders/3/pay").await.0, 503);
+    assert_eq!(service.send("POST /orders/3/invoice").await.0, 503);
     assert_eq!(service.send("GET /orders/2/lock").await.0, 503);
 
     let (_, metrics) = service.send("GET /metrics").await;
@@ -190,8 +190,8 @@ async fn on_sigterm_the_web_example_finishes_its_request_and_releases_its_locks(
         eventually(|| exists("redlock:fence:{order:1}")).await;
         service.signal(Signal::TERM);
     };
-    let (paid, ()) = tokio::join!(service.send("POST /orders/1/pay"), terminating);
-    assert_eq!(paid.0, 200);
+    let (invoice, ()) = tokio::join!(service.send(INVOICE), terminating);
+    assert_eq!(invoice.0, 200);
     let output = service.ended().await;
     assert!(output.status.success(), "{output:?}");
     let log = String::from_utf8(output.stdout).unwrap();
@@ -200,74 +200,48 @@ async fn on_sigterm_the_web_example_finishes_its_request_and_releases_its_locks(
 }
 
 #[tokio::test]
-async fn a_payment_is_charged_once_if_it_is_retried_after_409_and_after_200() {
+async fn an_invoice_is_stored_once_if_it_is_retried_after_409_and_after_200() {
     let shop = Shop::open().await;
-    let (mut first, second) = (Service::start(&shop).await, Service::start(&shop).await);
-    let slow_provider = shop.stall_provider().await;
-    let payment = first.begin_payment().await;
-    assert_eq!(second.send(PAY).await.0, 409);
-    drop(slow_provider);
-    assert_eq!(response(payment).await.0, 200);
-
-    second.until(PAY, 200).await;
-    first.until(PAY, 200).await;
-    assert_eq!(shop.charges().await, [1]);
+    let (first, second) = (Service::start(&shop).await, Service::start(&shop).await);
+    let (request, letterhead) = shop.begin_slow_invoice(&first).await;
+    assert_eq!(second.send(INVOICE).await.0, 409);
+    drop(letterhead);
+    assert_eq!(response(request).await.0, 200);
+    shop.assert_one_invoice(first.id(), &[&second, &first])
+        .await;
 }
 
 #[tokio::test]
-async fn a_payment_keeps_its_lock_and_finishes_if_its_client_leaves_even_during_a_shutdown() {
+async fn an_invoice_keeps_its_lock_and_is_stored_if_its_client_leaves_even_during_a_shutdown() {
     let shop = Shop::open().await;
-    let (mut first, second) = (Service::start(&shop).await, Service::start(&shop).await);
-    let slow_provider = shop.stall_provider().await;
-    let payment = first.begin_payment().await;
-    disconnect(payment).await;
+    let (first, second) = (Service::start(&shop).await, Service::start(&shop).await);
+    let (request, letterhead) = shop.begin_slow_invoice(&first).await;
+    disconnect(request).await;
     first.signal(Signal::TERM);
-    // Gives a service that abandons the payment time to release its lock.
+    // Gives a service that abandons the invoice time to release its lock.
     tokio::time::sleep(Duration::from_secs(1)).await;
     let lock = second.send("GET /orders/1/lock").await.1;
     assert!(lock.starts_with("held by"), "{lock}");
 
-    drop(slow_provider);
+    drop(letterhead);
+    let rendered_by = first.id();
     assert!(first.ended().await.status.success());
-    assert_eq!(shop.order_state().await, "paid");
-    second.until(PAY, 200).await;
-    assert_eq!(shop.charges().await, [1]);
+    shop.assert_one_invoice(rendered_by, &[&second]).await;
 }
 
 #[tokio::test]
-async fn a_payment_is_charged_once_if_its_holder_is_frozen_past_its_lease() {
+async fn a_holder_that_is_frozen_past_its_lease_stores_nothing_and_all_clients_get_one_invoice() {
     let shop = Shop::open().await;
-    let (mut first, second) = (Service::start(&shop).await, Service::start(&shop).await);
-    let slow_provider = shop.stall_provider().await;
-    let payment = first.begin_payment().await;
+    let (first, second) = (Service::start(&shop).await, Service::start(&shop).await);
+    let (request, letterhead) = shop.begin_slow_invoice(&first).await;
     first.signal(Signal::STOP);
-    drop(slow_provider);
+    drop(letterhead);
 
-    second.until(PAY, 200).await;
+    let invoice = second.until(INVOICE, 200).await;
     first.signal(Signal::CONT);
-    assert_eq!(response(payment).await.0, 503, "the late write is rejected");
-    first.until(PAY, 200).await;
-    assert_eq!(shop.charges().await, [2]);
-}
-
-#[tokio::test]
-async fn a_declined_card_gets_402_and_the_next_card_is_charged_once_despite_a_lost_answer() {
-    let shop = Shop::open().await;
-    let service = Service::start(&shop).await;
-    for _ in 0..2 {
-        service.until(&format!("{PAY}\ndeclined"), 402).await;
-        assert_eq!(shop.order_state().await, "unpaid");
-    }
-
-    // `FAIL` reports an error, but keeps the row.
-    let lose_answer = "CREATE TRIGGER lose_answer AFTER INSERT ON results
-        BEGIN SELECT RAISE(FAIL, 'the answer is lost'); END";
-    let mut provider = shop.connect("provider.db").await;
-    provider.execute(lose_answer).await.unwrap();
-    service.until(PAY, 503).await;
-    assert_eq!(shop.charges().await, [1]);
-    service.until(PAY, 200).await;
-    assert_eq!(shop.charges().await, [2]);
+    assert_eq!(response(request).await.0, 503, "the late write is rejected");
+    assert_eq!(first.until(INVOICE, 200).await, invoice);
+    shop.assert_one_invoice(second.id(), &[&second]).await;
 }
 
 #[test]
@@ -275,7 +249,7 @@ fn the_guide_shows_parts_of_this_program() {
     let guide = Document::read("redlock/docs/guide.md");
     let shown = &guide.in_language("rust,ignore").next().unwrap().text;
     let source = include_str!("../src/main.rs");
-    assert!(shown.starts_with("async fn pay("), "{shown}");
+    assert!(shown.starts_with("async fn invoice("), "{shown}");
     for part in shown.split("\n\n") {
         assert!(source.contains(part), "{part}");
     }
@@ -284,10 +258,7 @@ fn the_guide_shows_parts_of_this_program() {
 #[test]
 fn the_web_example_uses_the_statements_of_the_readme() {
     let readme = Document::read("redlock/README.md");
-    // The example's orders have one more column.
-    let source = include_str!("../src/orders.rs");
-    let source = source.replace(", declines = ?", "");
-    let source = source.replace(", declines FROM", " FROM");
+    let source = include_str!("../src/orders.rs").replace("invoice", "state");
     for line in readme.in_language("sql").next().unwrap().text.lines() {
         let (statement, _comment) = line.split_once(';').unwrap();
         let placeholder = |sql: String, name| sql.replace(name, "?");

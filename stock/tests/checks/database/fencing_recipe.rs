@@ -6,18 +6,22 @@ mod holder;
 use macro_rules_attribute::apply;
 use testkit::documents::Document;
 
-use self::holder::{Attempt, Connection, Holder};
+use self::holder::{Attempt, Change, Connection, Holder, REFUND};
 use super::on_every_database;
 use crate::support::backends::Backend;
 
 const README: &str = "redlock/README.md";
 const GUIDE: &str = "redlock/docs/guide.md";
 
-/// The recipe that programs copied from version 0.1.9.
-const RELEASED_RECIPE: &str = "\
-UPDATE orders SET fence = :token WHERE id = :id AND fence < :token;
+/// The recipes that programs copied from versions 0.1.9 and 0.1.10.
+const RELEASED_RECIPES: [&str; 2] = [
+    "UPDATE orders SET fence = :token WHERE id = :id AND fence < :token;
 SELECT state FROM orders WHERE id = :id;
-UPDATE orders SET state = :new WHERE id = :id AND fence = :token;";
+UPDATE orders SET state = :new WHERE id = :id AND fence = :token;",
+    "UPDATE orders SET fence = :token WHERE id = :id AND fence < :token;
+SELECT state FROM orders WHERE id = :id AND fence = :token;
+UPDATE orders SET state = :new WHERE id = :id AND fence = :token; -- only if :new differs",
+];
 
 const FIRST_TOKEN: i64 = 1_798_113_600_000_000;
 
@@ -31,7 +35,7 @@ struct Replica {
     catch_up: &'static str,
 }
 
-/// The table `orders`, with a connection for each holder.
+/// The tables `orders` and `refunds`, with a connection for each holder.
 struct Orders {
     connections: [Connection; 2],
     replica: Option<Replica>,
@@ -42,9 +46,10 @@ struct Orders {
 impl Orders {
     async fn create(url: &str) -> Self {
         let mut connections = [Connection::open(url).await, Connection::open(url).await];
-        let table = "CREATE TABLE orders
-            (id BIGINT PRIMARY KEY, state BIGINT NOT NULL DEFAULT 0, fence BIGINT NOT NULL DEFAULT 0)";
-        connections[0].write(table).await;
+        let tables = "CREATE TABLE refunds (order_id BIGINT, amount BIGINT);
+            CREATE TABLE orders (id BIGINT PRIMARY KEY, state DECIMAL(10, 0) NOT NULL DEFAULT 0,
+                fence BIGINT NOT NULL DEFAULT 0, writes BIGINT NOT NULL DEFAULT 0)";
+        connections[0].write(tables).await;
         Self {
             connections,
             replica: None,
@@ -104,8 +109,8 @@ impl Orders {
         attempts.map(|attempt| attempt.is_accepted)
     }
 
-    /// Checks that the row gets every deposit exactly once, if each holder that was rejected locks
-    /// again and starts from the top.
+    /// Checks that the row gets every deposit exactly once, and one refund if a holder wants one.
+    /// Each holder that was rejected locks again and starts from the top.
     async fn assert_both_finish(&mut self, holders: [Holder<'_>; 2], lags_from: usize) {
         for schedule in schedules(3) {
             let accepted = self.run(holders, &schedule, lags_from).await;
@@ -121,8 +126,12 @@ impl Orders {
                     assert!(again.is_accepted, "{holder} does not finish: {case}");
                 }
             }
-            let deposits = holders[0].deposit + holders[1].deposit;
+            let changes = holders.map(|holder| holder.change);
+            let deposits = changes[0].deposit() + changes[1].deposit();
             assert_eq!(self.state().await, deposits, "{case}");
+            let refund = changes.contains(&Change::Refund).then_some(REFUND);
+            let refunded = self.connections[0].refunded(self.id).await;
+            assert_eq!(refunded, refund.unwrap_or(0), "{case}");
         }
     }
 
@@ -143,11 +152,7 @@ fn recipes(page: &str) -> Vec<String> {
 
 /// The paused holder adds 1 to what it has read, and its successor adds 2.
 fn holders(recipe: &str) -> [Holder<'_>; 2] {
-    [1, 2].map(|deposit| Holder {
-        recipe,
-        deposit,
-        has_autocommit: true,
-    })
+    [Change::Deposit(1), Change::Deposit(2)].map(|change| Holder { recipe, change })
 }
 
 /// Returns every way to interleave two holders that have this many statements each.
@@ -159,39 +164,30 @@ fn schedules(statements: usize) -> Vec<Schedule> {
 }
 
 #[apply(on_every_database)]
-async fn the_fencing_recipe_loses_no_update_even_next_to_the_released_one(backend: &Backend) {
+async fn the_fencing_recipe_loses_no_update_even_next_to_the_released_ones(backend: &Backend) {
     let recipe = &recipes(README)[0];
     let mut orders = Orders::create(&backend.url).await;
-    let (current, released) = (holders(recipe), holders(RELEASED_RECIPE));
-    for pair in [
-        current,
-        [current[0], released[1]],
-        [released[0], current[1]],
-    ] {
-        orders.assert_both_finish(pair, 0).await;
+    for other_recipe in [recipe, RELEASED_RECIPES[0], RELEASED_RECIPES[1]] {
+        for change in [Change::Deposit(1), Change::Deposit(0), Change::Refund] {
+            let (holder, other) = (Holder { recipe, change }, holders(other_recipe)[1]);
+            orders.assert_both_finish([holder, other], 0).await;
+            orders.assert_both_finish([other, holder], 0).await;
+        }
     }
     assert_eq!(&recipes(GUIDE)[0], recipe);
 }
 
 #[apply(on_every_database)]
-async fn the_fencing_recipe_blocks_no_holder_without_autocommit(backend: &Backend) {
-    let recipe = &recipes(README)[0];
-    let holders = holders(recipe).map(|holder| Holder {
-        has_autocommit: false,
-        ..holder
-    });
-    let mut orders = Orders::create(&backend.url).await;
-    orders.assert_both_finish(holders, 0).await;
-}
-
-#[apply(on_every_database)]
-async fn the_fencing_recipe_finishes_if_a_holder_changes_nothing(backend: &Backend) {
+async fn the_fencing_recipe_works_if_both_holders_leave_the_state_unchanged(backend: &Backend) {
     let recipe = &recipes(README)[0];
     let mut orders = Orders::create(&backend.url).await;
-    for unchanging in 0..2 {
-        let mut holders = holders(recipe);
-        holders[unchanging].deposit = 0;
-        orders.assert_both_finish(holders, 0).await;
+    for change in [Change::Refund, Change::RoundedAway] {
+        // SQLite does not round a `DECIMAL`.
+        if change != Change::RoundedAway || !backend.url.starts_with("sqlite:") {
+            orders
+                .assert_both_finish([Holder { recipe, change }; 2], 0)
+                .await;
+        }
     }
 }
 
@@ -207,13 +203,20 @@ async fn the_fencing_recipe_loses_no_update_if_it_reads_an_old_snapshot(backend:
 }
 
 #[apply(on_every_database)]
-async fn the_guides_write_without_a_claim_is_right_only_without_a_read(backend: &Backend) {
+async fn the_guides_single_write_is_right_only_without_a_read(backend: &Backend) {
     let write = &recipes(GUIDE)[1];
     let mut orders = Orders::create(&backend.url).await;
     for schedule in schedules(1) {
         orders.run(holders(write), &schedule, 0).await;
         assert_eq!(orders.state().await, 2, "{schedule:?}");
     }
+    let mut repeated = Attempt::new(holders(write)[1], orders.id, FIRST_TOKEN + 1);
+    repeated.step(&mut orders.connections[1], None).await;
+    assert!(
+        repeated.is_accepted,
+        "a holder may write the same value again"
+    );
+
     let after_a_read = format!("SELECT state FROM orders WHERE id = :id;\n{write}");
     let accepted = orders.run(holders(&after_a_read), &[0, 1, 0, 1], 0).await;
     assert_eq!((accepted, orders.state().await), ([true, true], 2));

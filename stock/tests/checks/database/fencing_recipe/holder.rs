@@ -38,21 +38,58 @@ impl Connection {
 
     pub(super) async fn read(&mut self, sql: &str) -> Option<i64> {
         let query = sqlx::raw_sql(AssertSqlSafe(sql));
+        let text: String = match self {
+            Self::Sqlite(sqlite) => query
+                .fetch_all(sqlite)
+                .await
+                .expect(sql)
+                .pop()?
+                .get_unchecked(0),
+            Self::MySql(mysql) => query
+                .fetch_all(mysql)
+                .await
+                .expect(sql)
+                .pop()?
+                .get_unchecked(0),
+        };
+        Some(text.parse().expect(sql))
+    }
+
+    pub(super) async fn refunded(&mut self, id: usize) -> i64 {
+        let sum = format!("SELECT COALESCE(SUM(amount), 0) FROM refunds WHERE order_id = {id}");
+        self.read(&sum).await.unwrap()
+    }
+}
+
+/// An order's price covers one refund, but not two.
+const PRICE: i64 = 100;
+pub(super) const REFUND: i64 = 60;
+
+/// What a holder does with the state that it has read.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Change {
+    Deposit(i64),
+    /// Adds a quarter, which the column rounds away.
+    RoundedAway,
+    /// Keeps the state, and inserts a refund if the price still covers it.
+    Refund,
+}
+
+impl Change {
+    /// How much the stored state grows.
+    pub(super) fn deposit(self) -> i64 {
         match self {
-            Self::Sqlite(sqlite) => Some(query.fetch_all(sqlite).await.expect(sql).pop()?.get(0)),
-            Self::MySql(mysql) => Some(query.fetch_all(mysql).await.expect(sql).pop()?.get(0)),
+            Self::Deposit(amount) => amount,
+            Self::RoundedAway | Self::Refund => 0,
         }
     }
 }
 
-/// A holder that adds its deposit to the state that it has read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Holder<'a> {
-    /// A statement on each line, whose comment says when to run it and whether to commit.
+    /// A statement on each line, whose comment may say when to run it.
     pub(super) recipe: &'a str,
-    pub(super) deposit: i64,
-    /// Without autocommit, the driver opens a transaction before a statement if none is open.
-    pub(super) has_autocommit: bool,
+    pub(super) change: Change,
 }
 
 /// One pass through the recipe, under one lease.
@@ -62,7 +99,7 @@ pub(super) struct Attempt<'a> {
     token: i64,
     lines_left: Vec<&'a str>,
     state_read: i64,
-    is_in_transaction: bool,
+    refunds_read: i64,
     /// Whether each statement so far has found its row.
     pub(super) is_accepted: bool,
 }
@@ -75,7 +112,7 @@ impl<'a> Attempt<'a> {
             token,
             lines_left: holder.recipe.lines().rev().collect(),
             state_read: 0,
-            is_in_transaction: false,
+            refunds_read: 0,
             is_accepted: true,
         }
     }
@@ -88,35 +125,43 @@ impl<'a> Attempt<'a> {
         replica: Option<&mut Connection>,
     ) {
         let (statement, comment) = self.lines_left.pop().unwrap().split_once(';').unwrap();
-        let is_skipped = self.holder.deposit == 0 && comment.contains("only if :new differs");
-        if !self.is_accepted || is_skipped {
+        if !self.is_accepted {
             return;
         }
-        if !self.holder.has_autocommit && !self.is_in_transaction {
-            primary.write("BEGIN").await;
-            self.is_in_transaction = true;
+        let mut new = (self.state_read + self.holder.change.deposit()).to_string();
+        if self.holder.change == Change::RoundedAway {
+            new += ".25";
         }
         let sql = statement
             .replace(":id", &self.id.to_string())
             .replace(":token", &self.token.to_string())
-            .replace(":new", &(self.state_read + self.holder.deposit).to_string());
+            .replace(":new", &new);
         if sql.starts_with("SELECT") {
             let state = replica.unwrap_or(primary).read(&sql).await;
             self.is_accepted = state.is_some();
             self.state_read = state.unwrap_or_default();
+            self.refunds_read = primary.refunded(self.id).await;
+        } else if statement.contains(":new") {
+            let is_skipped =
+                comment.contains("only if :new differs") && new == self.state_read.to_string();
+            primary.write("BEGIN").await;
+            self.insert_refund_if_due(primary).await;
+            self.is_accepted = is_skipped || primary.write(&sql).await == 1;
+            let end = if self.is_accepted {
+                "COMMIT"
+            } else {
+                "ROLLBACK"
+            };
+            primary.write(end).await;
         } else {
             self.is_accepted = primary.write(&sql).await == 1;
         }
-        if !self.is_accepted {
-            self.end_transaction(primary, "ROLLBACK").await;
-        } else if comment.contains("commit") || self.lines_left.is_empty() {
-            self.end_transaction(primary, "COMMIT").await;
-        }
     }
 
-    async fn end_transaction(&mut self, primary: &mut Connection, statement: &str) {
-        if std::mem::take(&mut self.is_in_transaction) {
-            primary.write(statement).await;
+    async fn insert_refund_if_due(&self, primary: &mut Connection) {
+        if self.holder.change == Change::Refund && self.refunds_read + REFUND <= PRICE {
+            let insert = format!("INSERT INTO refunds VALUES ({}, {REFUND})", self.id);
+            primary.write(&insert).await;
         }
     }
 }

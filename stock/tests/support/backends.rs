@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard, SimNode};
 use sqlx::sqlite::SqliteConnection;
+use sqlx::sqlite::SqliteRow;
 use sqlx::{AssertSqlSafe, Connection, Row};
 use stock::operation::StockKey;
 use stock::repository::{Redlocked, RowLock, StockRepository};
@@ -55,18 +56,22 @@ impl Backend {
 
     /// Runs a statement without the store. Returns the first column of its rows.
     pub(crate) async fn run_sql(&self, sql: &str) -> Vec<Option<i64>> {
-        let Place::Server(database) = &self.place else {
-            let mut connection = SqliteConnection::connect(&self.url).await.unwrap();
-            let rows = sqlx::query(AssertSqlSafe(sql))
-                .fetch_all(&mut connection)
-                .await
-                .unwrap();
-            return rows.iter().map(|row| row.get(0)).collect();
-        };
-        let rows = database.query(sql).await.unwrap();
+        let rows = self.query(sql).await;
         rows.iter()
             .map(|row| row[0].as_ref().map(|number| number.parse().unwrap()))
             .collect()
+    }
+
+    /// Like [`run_sql`](Self::run_sql), but returns every cell as text.
+    pub(crate) async fn query(&self, sql: &str) -> Vec<Vec<Option<String>>> {
+        let Place::Server(database) = &self.place else {
+            let mut connection = SqliteConnection::connect(&self.url).await.unwrap();
+            let rows = sqlx::query(AssertSqlSafe(sql)).fetch_all(&mut connection);
+            let cells =
+                |row: SqliteRow| (0..row.len()).map(|cell| row.get_unchecked(cell)).collect();
+            return rows.await.unwrap().into_iter().map(cells).collect();
+        };
+        database.query(sql).await.unwrap()
     }
 
     /// Sets the fencing token in the row of a record.

@@ -68,7 +68,8 @@ impl Restore {
         }
         if self.settings.redis_host.is_some() {
             print_line(
-                "Redis still has newer records: if you use resident, empty the Redis database",
+                "Redis still has newer records: if you use resident, write its waiting orders with \
+                 `stock reconcile`, and only then empty the Redis database (see docs/backup.md)",
             )?;
         }
         print_line(

@@ -4,6 +4,7 @@
 mod lost_requests;
 mod manual;
 mod replay;
+mod resident;
 mod setbacks;
 
 use std::ops::Range;
@@ -137,14 +138,19 @@ async fn the_documented_backup_and_restore_work_on_sqlite() {
 }
 
 #[tokio::test]
-async fn stock_restore_names_the_step_that_ends_the_cursors_of_the_feed() {
-    let operator = Operator::of_sqlite();
+async fn stock_restore_names_the_steps_that_follow() {
+    let mut operator = Operator::of_sqlite();
     let one_record =
         "printf 'variant_id,stock\\n9,5\\n' > list.csv && stock import list.csv --apply";
     operator.run(one_record).await;
     operator.run(&operator.backup).await;
 
+    operator.settings.push(("REDIS_HOST", "127.0.0.1".into()));
     let said = operator.run(&operator.restore).await;
+    assert!(
+        said.contains("`stock reconcile`, and only then empty"),
+        "{said}"
+    );
     assert!(said.contains("`stock cache clear --restored`"), "{said}");
     assert!(said.contains("payment notifications"), "{said}");
 }

@@ -99,6 +99,8 @@ impl<'a> Shop<'a> {
         self.set_cart("7", "PEN").await;
         self.pay("7", "PEN").await;
         self.send("7", "deduct", "parcel-1", json!({})).await;
+        self.set_cart("unpaid", "MUG").await;
+        self.send("unpaid", "cancel", "gave-up", json!({})).await;
         // The first notification of this payment comes only after the loss.
         self.set_cart("8", "MUG").await;
         self.payments.insert("8".to_owned(), "MUG");
@@ -122,13 +124,14 @@ impl<'a> Shop<'a> {
             endpoint,
             body,
         };
-        self.post(&request).await;
+        self.post(&request, 200).await;
         self.sent.push(request);
     }
 
-    async fn post(&self, request: &Request) {
+    async fn post(&self, request: &Request, status: u16) {
         let path = format!("/v1/orders/{}/{}", request.order, request.endpoint);
-        self.client().post(&path, request.body.clone()).await.ok();
+        let response = self.client().post(&path, request.body.clone()).await;
+        assert_eq!(response.status, status, "{path}: {}", response.body);
     }
 
     /// Sets the cart under a new id.
@@ -202,7 +205,8 @@ impl<'a> Shop<'a> {
                 let sku = self.payments[&request.order];
                 self.set_cart(&request.order, sku).await;
             }
-            self.post(&request).await;
+            let status = if request.order == "unpaid" { 404 } else { 200 };
+            self.post(&request, status).await;
             self.let_buyer_and_provider_act();
         }
     }
@@ -213,10 +217,11 @@ impl<'a> Shop<'a> {
         self.client().get(&path).await.status == 404
     }
 
-    async fn resend_lost_requests(&mut self) {
+    async fn resend_lost_requests(&mut self, step: &str) {
         self.until_expired("2").await;
-        for step in steps("Resending lost requests") {
-            let says = |words| step.contains(words);
+        let list = step.split("\n\n").find(|text| text.starts_with("1. "));
+        for item in list.unwrap().replace("\n   ", " ").lines() {
+            let says = |words| item.contains(words);
             if says("Repeat other imports only with `--create-only`") {
                 self.import(STOCK_LIST, "--create-only").await;
                 self.import(DELIVERY, "--add note-1").await;
@@ -227,7 +232,7 @@ impl<'a> Shop<'a> {
             } else if says("is pending, set its cart under a new id") {
                 self.set_cart("8", "MUG").await;
             } else {
-                assert!(says("were counted"), "this step is not tested: {step}");
+                assert!(says("were counted"), "this item is not tested: {item}");
                 self.import("sku,stock\nMUG,2\nPEN,0", "").await;
             }
             self.let_buyer_and_provider_act();
@@ -241,24 +246,26 @@ impl<'a> Shop<'a> {
         if says("Hold back") {
             self.customers_are_held_back = says("customers");
             self.notifications_are_held_back = says("notifications");
-        } else if says("Stop all instances") {
+            self.let_buyer_and_provider_act();
             self.service.take().unwrap().kill();
-        } else if says("Restore [MySQL") {
+        } else if says("Restore the database") {
             self.operator.run(&self.operator.restore).await;
-        } else if says("Run the command below") {
-            self.operator.check().await;
         } else if says("Start the instances") {
+            self.operator.check().await;
             // This cart was paid in time, but the restored database does not know that.
             self.let_cart_run_out("2").await;
             self.service = Some(self.operator.serve().await);
             assert!(self.is_lost(self.sent.last().unwrap()).await);
-            self.resend_lost_requests().await;
-        } else if says("Let the notifications through") {
+        } else if says("Resend lost requests") {
+            self.resend_lost_requests(step).await;
+        } else {
+            assert!(
+                says("Let the notifications through"),
+                "this step is not tested: {step}"
+            );
             self.notifications_are_held_back = false;
             self.let_buyer_and_provider_act();
             self.customers_are_held_back = false;
-        } else {
-            assert!(says("With `resident`"), "this step is not tested: {step}");
         }
         self.let_buyer_and_provider_act();
     }
@@ -276,7 +283,7 @@ pub(super) async fn assert_restore_keeps_later_orders(operator: &Operator) {
     let mut shop = Shop::open(operator).await;
     operator.run(&operator.backup).await;
     shop.go_on_selling().await;
-    for step in steps("Restore") {
+    for step in steps() {
         shop.take_step(&step).await;
     }
     shop.assert_each_unit_is_sold_once().await;
@@ -315,7 +322,7 @@ async fn resending_after_a_lossy_failover_refunds_no_shipped_order_and_sells_no_
     shop.service = Some(after.serve().await);
     shop.let_buyer_and_provider_act();
 
-    let mut steps = steps("Restore");
+    let mut steps = steps();
     steps.retain(|step| !advice.contains(&format!("skip step {}", &step[..1])));
     for step in steps {
         shop.take_step(&step).await;

@@ -1,7 +1,7 @@
 //! Runs the blocks of backup.md as they stand. Only the server's address is another.
 
 use std::path::{Path, PathBuf};
-use std::process::Output;
+use std::process::{Output, Stdio};
 
 use sqlx::sqlite::{SqliteConnectOptions, SqliteRow};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, Row as _};
@@ -20,6 +20,8 @@ pub(super) struct Operator {
     folder: TempDir,
     /// The database of the instances.
     pub(super) url: String,
+    /// The instances' other settings.
+    pub(super) settings: Vec<(&'static str, String)>,
     /// Shell functions that lead the clients to the servers. Empty for SQLite.
     clients: String,
     /// The manual's commands for this database.
@@ -34,6 +36,7 @@ impl Operator {
         Self {
             folder: TempDir::new().unwrap(),
             url: "sqlite:stock.db".to_owned(),
+            settings: Vec::new(),
             clients: String::new(),
             backup: block("stock backup"),
             restore: block("stock restore"),
@@ -48,7 +51,7 @@ impl Operator {
         cluster::run(server, &deploying.in_language("sql").next().unwrap().text).await;
         let mut operator = Self::of(server);
         if operator.query("SELECT @@log_bin").await == [["0"]] {
-            operator.backup = operator.backup.replace("--master-data=2", "");
+            operator.backup = operator.backup.replace("--flush-logs --master-data=2", "");
         }
         operator
     }
@@ -61,6 +64,7 @@ impl Operator {
         Self {
             folder: TempDir::new().unwrap(),
             url: format!("mysql://stock:secret@{}/stock", server.addr()),
+            settings: Vec::new(),
             clients: format!("{by_host}\n{}", shell_function_for("db", server)),
             backup: block("monday.part"),
             restore: block("stock_trial"),
@@ -87,23 +91,31 @@ impl Operator {
     }
 
     pub(super) async fn serve(&self) -> Service {
-        Service::start_in(&self.folder, &[("DATABASE_URL", &self.url)]).await
+        Service::start_in(&self.folder, &self.variables()).await
+    }
+
+    fn variables(&self) -> Vec<(&str, &str)> {
+        let settings = self.settings.iter().map(|(name, value)| (*name, &**value));
+        settings.chain([("DATABASE_URL", &*self.url)]).collect()
     }
 
     /// The shell goes on after a failed command, as it does in a terminal.
-    pub(super) async fn try_run(&self, commands: &str) -> Output {
-        let Self { url, clients, .. } = self;
+    pub(super) fn shell(&self, commands: &str) -> Command {
+        let assign = |(name, value)| format!("{name}='{value}' ");
+        let variables = String::from_iter(self.variables().into_iter().map(assign));
+        let clients = &self.clients;
         let programs = Path::new(STOCK).parent().unwrap().display();
         let script = format!(
-            "{UNSET_SETTINGS}\nexport DATABASE_URL='{url}' PATH='{programs}':\"$PATH\"\n{clients}\n{commands}"
+            "{UNSET_SETTINGS}\nexport {variables} PATH='{programs}':\"$PATH\"\n{clients}\n{commands}"
         );
         let mut shell = Command::new("bash");
         shell.args(["-c", &script]).current_dir(&self.folder);
+        shell.stdin(Stdio::null()).kill_on_drop(true);
         shell
-            .stdin(std::process::Stdio::null())
-            .output()
-            .await
-            .unwrap()
+    }
+
+    pub(super) async fn try_run(&self, commands: &str) -> Output {
+        self.shell(commands).output().await.unwrap()
     }
 
     /// Returns what the commands print.
@@ -157,13 +169,13 @@ fn shell_function_for(host: &str, server: &SqlServer) -> String {
     format!("on_{host}() {{ {run} \"$1\" {options} \"${{@:2}}\"; }}\n")
 }
 
-/// The numbered steps under this heading.
-pub(super) fn steps(heading: &str) -> Vec<String> {
+/// The steps of a restore, each starting with its number.
+pub(super) fn steps() -> Vec<String> {
     let manual = Document::read(MANUAL).text;
-    let (_, section) = manual.split_once(&format!("# {heading}\n")).unwrap();
-    let mut paragraphs = section.split("\n\n");
-    let list = paragraphs.find(|text| text.starts_with("1. ")).unwrap();
-    Vec::from_iter(list.replace("\n   ", " ").lines().map(str::to_owned))
+    let mut sections = manual.split("\n## ");
+    let restore = sections.find(|text| text.starts_with("Restore\n")).unwrap();
+    let steps = restore.split("\n### ").skip(1);
+    steps.map(str::to_owned).collect()
 }
 
 /// The first block with these words.

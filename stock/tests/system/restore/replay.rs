@@ -1,7 +1,11 @@
 //! The backup and the binary log together bring back every table as it was before the damage.
 
+use std::net::SocketAddr;
+use std::process::Stdio;
+
 use testkit::documents::Document;
-use testkit::{Row, SqlServer, eventually};
+use testkit::{Proxy, Row, SqlServer, eventually};
+use tokio::process::Child;
 
 use super::back_up_during_a_sale;
 use super::manual::{MANUAL, Operator, block};
@@ -35,15 +39,35 @@ async fn assert_checksums(operator: &Operator, expected: &[Vec<String>]) {
     assert_eq!(operator.query(&statement).await, expected);
 }
 
-/// The names and sizes of the log's files, oldest first.
-async fn log_files(operator: &Operator) -> Vec<Vec<String>> {
-    operator.query("SHOW BINARY LOGS").await
+/// Starts the manual's loop in the folder `copies`. It ends when it is dropped, or with the test.
+fn start_copier(operator: &Operator, server: SocketAddr) -> Child {
+    let prelude = r#"mkdir copies && cd copies
+        mysql() { command mysql --no-defaults "$@"; }
+        sleep() { command sleep 0.5 && kill -0 $PPID; }"#;
+    let address = format!("--host={} --port={}", server.ip(), server.port());
+    let copier = block("--stop-never").replace("--host=db", &address);
+    let mut shell = operator.shell(&format!("{prelude}\n{copier}"));
+    shell
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap()
 }
 
-/// The manual's command that copies the log of this server as it grows.
-fn copy_command(server: &SqlServer) -> String {
-    let address = format!("--host=127.0.0.1 --port={}", server.port());
-    block("--stop-never").replace("--host=db", &address)
+/// Waits until the copier has the whole log, and returns the path of the newest file's copy.
+async fn until_copied(operator: &Operator) -> String {
+    let marker = format!("marker_{:x}", rand::random::<u64>());
+    operator.query(&format!("CREATE DATABASE {marker}")).await;
+    let search = format!("grep -rl {marker} copies");
+    eventually(async || operator.try_run(&search).await.status.success()).await;
+    operator.run(&search).await.trim().to_owned()
+}
+
+/// Copies the files of this copy's folder to the working directory, and returns the copy's name.
+async fn fetch_log<'a>(operator: &Operator, newest_copy: &'a str) -> &'a str {
+    let (folder, last_file) = newest_copy.rsplit_once('/').unwrap();
+    operator.run(&format!("cp {folder}/* .")).await;
+    last_file
 }
 
 /// Loads the backup and replays the log, with the values that the manual's commands show.
@@ -64,22 +88,38 @@ async fn restore(operator: &Operator, last_file: &str, damage: Option<&str>) {
         .replace("=157", &format!("={start}"))
         .replace("--stop-position=88012", &stop.unwrap_or_default())
         .replace("{000007..000009}", &files);
-    operator.run(&replay).await;
+    let said = operator.run(&replay).await;
+    let newest = "SELECT MAX(created_at) FROM product_stock_logs";
+    assert!(said.contains(&operator.query(newest).await[0][0]), "{said}");
 }
 
-async fn assert_damage_is_undone(operator: &Operator, server: &SqlServer) {
+async fn assert_damage_is_undone(operator: &Operator) {
     for statement in DAMAGES {
         let checksums = back_up_and_sell_on(operator).await;
         operator.query(statement).await;
-        let copy_once = copy_command(server).replace("--stop-never", "--to-last-log");
-        operator.run(&copy_once).await;
-        let last_file = &log_files(operator).await.pop().unwrap()[0];
+        let newest_copy = until_copied(operator).await;
+        let last_file = fetch_log(operator, &newest_copy).await;
         // The operator may start again, on a server that has already applied these changes.
         for _ in 0..2 {
             restore(operator, last_file, Some(statement)).await;
             assert_checksums(operator, &checksums).await;
         }
         operator.check().await;
+    }
+}
+
+/// Only the backup can start a new file between the two incidents.
+async fn assert_the_same_damage_is_undone_twice(server: &SqlServer) {
+    let operator = Operator::of_new(server).await;
+    let _copier = start_copier(&operator, server.addr());
+    for _ in 0..2 {
+        back_up_during_a_sale(&operator).await;
+        let checksums = operator.query(&checksum_statement(&operator).await).await;
+        operator.query(DAMAGES[0]).await;
+        let newest_copy = until_copied(&operator).await;
+        let last_file = fetch_log(&operator, &newest_copy).await;
+        restore(&operator, last_file, Some(DAMAGES[0])).await;
+        assert_checksums(&operator, &checksums).await;
     }
 }
 
@@ -97,25 +137,27 @@ async fn repair_a_torn_event(operator: &Operator, file: &str) {
 
 async fn assert_replay_works(server: &SqlServer, new_server: &SqlServer) {
     let operator = Operator::of_new(server).await;
-    assert_damage_is_undone(&operator, server).await;
+    let address = Proxy::start(server.addr()).await;
+    let _copier = start_copier(&operator, address.addr());
+    assert_damage_is_undone(&operator).await;
 
-    let lose_server = async {
-        back_up_and_sell_on(&operator).await;
-        operator.run("stock logs prune --before 0s").await;
-        let checksums = operator.query(&checksum_statement(&operator).await).await;
-        let last = log_files(&operator).await.pop().unwrap();
-        let is_copied = format!("test $(wc -c < {}) -ge {}", last[0], last[1]);
-        eventually(async || operator.try_run(&is_copied).await.status.success()).await;
-        server.kill().await.unwrap();
-        (checksums, last[0].clone())
-    };
-    let copy = copy_command(server);
-    let (_, (checksums, last_file)) = tokio::join!(operator.try_run(&copy), lose_server);
+    back_up_and_sell_on(&operator).await;
+    operator.run("stock logs prune --before 0s").await;
+    let checksums = operator.query(&checksum_statement(&operator).await).await;
+    let newest_copy = until_copied(&operator).await;
+    let files = operator.query("SHOW BINARY LOGS").await.len();
+    server.kill().await.unwrap();
 
+    // An empty server takes over the address, and its log gets files of the same names.
     Operator::of_new(new_server).await;
     let operator = operator.moved_to(new_server);
-    repair_a_torn_event(&operator, &last_file).await;
-    restore(&operator, &last_file, None).await;
+    operator.query(&"FLUSH BINARY LOGS;".repeat(files)).await;
+    address.lead_to(new_server.addr());
+    until_copied(&operator).await;
+
+    let last_file = fetch_log(&operator, &newest_copy).await;
+    repair_a_torn_event(&operator, last_file).await;
+    restore(&operator, last_file, None).await;
     assert_checksums(&operator, &checksums).await;
     operator.check().await;
 }
@@ -125,7 +167,8 @@ async fn assert_replay_reaches_every_server(cluster: &Cluster, index: usize) {
     let server = &cluster.servers[index];
     let mut operator = Operator::of(server);
     operator.url = cluster.url();
-    assert_damage_is_undone(&operator, server).await;
+    let _copier = start_copier(&operator, server.addr());
+    assert_damage_is_undone(&operator).await;
     let statement = checksum_statement(&operator).await;
     let checksums = async |server: &SqlServer| -> Option<Vec<Row>> {
         server.query("stock", &statement).await.ok()
@@ -141,6 +184,12 @@ async fn the_binary_log_restores_every_table_on_mariadb_and_on_a_new_server() {
     let builder = cluster::settings("stock/docs/deploying.md", "[mariadbd]");
     let (server, new_server) = tokio::join!(builder.clone().start(), builder.start());
     assert_replay_works(&server.unwrap(), &new_server.unwrap()).await;
+}
+
+#[tokio::test]
+async fn a_second_wrong_delete_is_undone_like_the_first_on_mariadb() {
+    let builder = cluster::settings("stock/docs/deploying.md", "[mariadbd]");
+    assert_the_same_damage_is_undone_twice(&builder.start().await.unwrap()).await;
 }
 
 mod pair {
@@ -183,6 +232,15 @@ mod containers {
         let server = server.unwrap();
         cluster::run(&server, SHOW_STATEMENTS).await;
         assert_replay_works(&server, &new_server.unwrap()).await;
+    }
+
+    #[tokio::test]
+    #[ignore = "needs MySQL's mysqlbinlog first in PATH"]
+    async fn a_second_wrong_delete_is_undone_like_the_first_on_mysql() {
+        let builder = SqlServer::builder().own_defaults();
+        let server = builder.start_container().await.unwrap();
+        cluster::run(&server, SHOW_STATEMENTS).await;
+        assert_the_same_damage_is_undone_twice(&server).await;
     }
 
     #[tokio::test]

@@ -148,8 +148,9 @@ services:
 
   mysql:
     image: mysql:9
-    # Every commit reaches the disk before it is answered. This is also the default.
-    command: ["mysqld", "--innodb-flush-log-at-trx-commit=1", "--performance-schema=OFF"]
+    # Every commit reaches the disk before it is answered. This is also the default. The binary log shows statements, so
+    # that a restore can stop before a wrong one.
+    command: ["mysqld", "--innodb-flush-log-at-trx-commit=1", "--performance-schema=OFF", "--binlog-rows-query-log-events=ON"]
     restart: unless-stopped
     environment:
       MYSQL_DATABASE: stock

@@ -175,6 +175,15 @@ async fn the_fencing_recipe_loses_no_update_even_next_to_the_released_ones(backe
         }
     }
     assert_eq!(&recipes(GUIDE)[0], recipe);
+    // The holders also follow this advice, which the statements do not show.
+    for page in [README, GUIDE] {
+        let text = Document::read(page).text.replace('\n', " ");
+        assert!(text.contains("in autocommit mode"), "{page}");
+        assert!(
+            text.contains("roll it back if the write finds no row"),
+            "{page}"
+        );
+    }
 }
 
 #[apply(on_every_database)]

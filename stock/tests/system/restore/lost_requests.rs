@@ -229,7 +229,7 @@ impl<'a> Shop<'a> {
                 self.import(COUNT, "--create-only").await;
             } else if says("Resend payments") {
                 self.resend_order_requests().await;
-            } else if says("is pending, set its cart under a new id") {
+            } else if says("If a payment is pending") && says("set its cart under a new id") {
                 self.set_cart("8", "MUG").await;
             } else {
                 assert!(says("were counted"), "this item is not tested: {item}");

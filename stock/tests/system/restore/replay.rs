@@ -60,7 +60,8 @@ async fn until_copied(operator: &Operator) -> String {
     operator.query(&format!("CREATE DATABASE {marker}")).await;
     let search = format!("grep -rl {marker} copies");
     eventually(async || operator.try_run(&search).await.status.success()).await;
-    operator.run(&search).await.trim().to_owned()
+    let copies = operator.run(&search).await;
+    copies.lines().min().unwrap().to_owned()
 }
 
 /// Copies the files of this copy's folder to the working directory, and returns the copy's name.

@@ -1,10 +1,11 @@
 //! A shop with `resident` is restored while orders wait in Redis.
 
+use rustix::process::Signal;
 use serde_json::json;
 use testkit::documents::root;
 use testkit::{RedisServer, SqlServer};
 
-use super::manual::{MANUAL, Operator, block};
+use super::manual::{MANUAL, Operator, block, steps};
 
 /// Runs the commands for the lock nodes and Redis in the manual's order, even if one fails.
 async fn take_the_steps_for_redis(operator: &Operator) {
@@ -52,7 +53,9 @@ async fn a_restore_keeps_the_waiting_orders_after_the_lock_nodes_have_changed() 
     buy("lost-2").await;
     operator.run("stock reconcile").await;
     buy("waiting").await;
-    program.kill();
+    let kills = steps()[0].contains("SIGKILL");
+    program.signal(if kills { Signal::KILL } else { Signal::TERM });
+    program.ended().await;
 
     operator.settings = settings(&new_node);
     operator.run(&operator.restore).await;

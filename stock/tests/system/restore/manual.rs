@@ -51,7 +51,7 @@ impl Operator {
         cluster::run(server, &deploying.in_language("sql").next().unwrap().text).await;
         let mut operator = Self::of(server);
         if operator.query("SELECT @@log_bin").await == [["0"]] {
-            operator.backup = operator.backup.replace("--flush-logs --master-data=2", "");
+            operator.backup = operator.backup.replace("--master-data=2", "");
         }
         operator
     }

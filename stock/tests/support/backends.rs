@@ -7,8 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard, SimNode};
-use sqlx::sqlite::SqliteConnection;
-use sqlx::sqlite::SqliteRow;
+use sqlx::sqlite::{SqliteConnection, SqliteRow};
 use sqlx::{AssertSqlSafe, Connection, Row};
 use stock::operation::StockKey;
 use stock::repository::{Redlocked, RowLock, StockRepository};

@@ -174,6 +174,18 @@ async fn the_fencing_recipe_loses_no_update_even_next_to_the_released_ones(backe
             orders.assert_both_finish([other, holder], 0).await;
         }
     }
+    let skips_its_write = Holder {
+        recipe: RELEASED_RECIPES[1],
+        change: Change::Deposit(0),
+    };
+    let current = holders(recipe)[0];
+    orders
+        .assert_both_finish([skips_its_write, current], 0)
+        .await;
+    orders
+        .assert_both_finish([current, skips_its_write], 0)
+        .await;
+
     assert_eq!(&recipes(GUIDE)[0], recipe);
     // The holders also follow this advice, which the statements do not show.
     for page in [README, GUIDE] {

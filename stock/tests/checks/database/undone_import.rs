@@ -44,17 +44,27 @@ async fn the_documented_query_undoes_a_wrong_import_and_keeps_later_changes(back
     shop.apply_with("sku,qty\nB,5\nC,5", &["--add", "note-1"])
         .await;
     shop.apply("sku,stock\nA,10\nD,10").await;
+    let damaged = [
+        ("A", 10),
+        ("B", 102),
+        ("C", 5),
+        ("D", 10),
+        ("VASE", 0),
+        ("", 0),
+    ];
+    assert_eq!(shop.levels().await, levels(&damaged));
 
     // Parcels overtake each round's file. A shortage has shown that there is no vase, so the
     // operator deletes its row.
-    let mut statuses = Vec::new();
+    let mut rounds = Vec::new();
     for skus in [["A", "B"], ["B", "C"], ["C", "A"]] {
         let file = undoing_file(backend).await;
         let rows = Vec::from_iter(file.lines().filter(|row| !row.contains("VASE")));
         shop.ship(&skus.concat(), &skus.map(|sku| (sku, 1))).await;
-        statuses.push(shop.apply(rows.join("\n")).await.status);
+        rounds.push(shop.apply(rows.join("\n")).await);
     }
-    assert_eq!(statuses, [Some(1), Some(1), Some(0)]);
+    assert_eq!([rounds[0].status, rounds[1].status], [Some(1); 2]);
+    rounds[2].is_clean();
     // Variant 9 still has no SKU.
     let on_the_shelf = [
         ("A", 5),

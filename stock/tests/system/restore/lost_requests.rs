@@ -247,6 +247,7 @@ impl<'a> Shop<'a> {
             self.customers_are_held_back = says("customers");
             self.notifications_are_held_back = says("notifications");
             self.let_buyer_and_provider_act();
+            assert!(says("stop all instances"), "{step}");
             self.service.take().unwrap().kill();
         } else if says("Restore the database") {
             self.operator.run(&self.operator.restore).await;

@@ -41,6 +41,7 @@ async fn assert_checksums(operator: &Operator, expected: &[Vec<String>]) {
 
 /// Starts the manual's loop in the folder `copies`. It ends when it is dropped, or with the test.
 fn start_copier(operator: &Operator, server: SocketAddr) -> Child {
+    // This `sleep` shortens the loop's own pause, and fails once the test process is gone.
     let prelude = r#"mkdir copies && cd copies
         mysql() { command mysql --no-defaults "$@"; }
         sleep() { command sleep 0.5 && kill -0 $PPID; }"#;
@@ -64,7 +65,8 @@ async fn until_copied(operator: &Operator) -> String {
     copies.lines().min().unwrap().to_owned()
 }
 
-/// Copies the files of this copy's folder to the working directory, and returns the copy's name.
+/// Copies the folder that contains `newest_copy` into the working directory, and returns that
+/// file's name.
 async fn fetch_log<'a>(operator: &Operator, newest_copy: &'a str) -> &'a str {
     let (folder, last_file) = newest_copy.rsplit_once('/').unwrap();
     operator.run(&format!("cp {folder}/* .")).await;

@@ -38,19 +38,16 @@ impl Connection {
 
     pub(super) async fn read(&mut self, sql: &str) -> Option<i64> {
         let query = sqlx::raw_sql(AssertSqlSafe(sql));
+        // Read as text, because sqlx needs another crate to decode a `DECIMAL`.
         let text: String = match self {
-            Self::Sqlite(sqlite) => query
-                .fetch_all(sqlite)
-                .await
-                .expect(sql)
-                .pop()?
-                .get_unchecked(0),
-            Self::MySql(mysql) => query
-                .fetch_all(mysql)
-                .await
-                .expect(sql)
-                .pop()?
-                .get_unchecked(0),
+            Self::Sqlite(sqlite) => {
+                let mut rows = query.fetch_all(sqlite).await.expect(sql);
+                rows.pop()?.get_unchecked(0)
+            }
+            Self::MySql(mysql) => {
+                let mut rows = query.fetch_all(mysql).await.expect(sql);
+                rows.pop()?.get_unchecked(0)
+            }
         };
         Some(text.parse().expect(sql))
     }

@@ -22,6 +22,12 @@ pub(crate) struct Args {
     /// Length of one turn, in seconds
     #[arg(long, default_value = "1", value_parser = seconds)]
     pub(crate) seconds: Duration,
+    /// Tasks in throughput, habits and cluster. The tables for the page assume the default
+    #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) tasks: u32,
+    /// The maxmemory-policy of the nodes, which never fill up
+    #[arg(long, default_value = "noeviction")]
+    pub(crate) policy: String,
     /// Leases that many-leases holds
     #[arg(long, default_value_t = 100_000)]
     pub(crate) leases: u32,

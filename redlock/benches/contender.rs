@@ -21,8 +21,8 @@ const WARM_UP: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Kind {
-    /// This crate with its defaults. Only the restart guard is off, because the nodes have just
-    /// been started.
+    /// This crate with its defaults. Only the restart guard takes no time, because the nodes have
+    /// just been started. It is not off, so that locks still carry the marker.
     Redlock,
     /// The same in the program of `--release`.
     Release,
@@ -186,7 +186,9 @@ impl Contender {
 /// Returns a manager of this crate that is connected to all nodes.
 pub(crate) async fn ours(urls: &[String], ttl: Duration) -> anyhow::Result<Redlock> {
     let builder = Redlock::builder().nodes(urls).ttl(ttl).max_ttl(ttl);
-    let redlock = builder.restart_guard(RestartGuard::Off).build()?;
+    let redlock = builder
+        .restart_guard(RestartGuard::For(Duration::ZERO))
+        .build()?;
     for _ in 0..200 {
         let inspection = redlock.inspect("bench:warm-up").await;
         if inspection

@@ -53,7 +53,7 @@ fn runtime(current_thread: bool) -> std::io::Result<Runtime> {
 async fn measure(args: Args) -> anyhow::Result<()> {
     let mut sheet = Sheet::default();
     let mut failed = Vec::new();
-    let servers = Servers::start(args::NODES).await?;
+    let servers = Servers::start(args::NODES, &args.policy).await?;
     let mut bench = Bench {
         args,
         servers,
@@ -69,7 +69,7 @@ async fn measure(args: Args) -> anyhow::Result<()> {
                 eprintln!("{name} has failed: {error:#}");
                 failed.push(name);
                 // Replaces the nodes, because they may be paused or have keys.
-                bench.servers = Servers::start(args::NODES).await?;
+                bench.servers = Servers::start(args::NODES, &bench.args.policy).await?;
             }
         }
     }

@@ -3,10 +3,10 @@
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncCommands as _, InfoDict};
-use testkit::{Mode, Proxy, RedisServer};
+use testkit::{Mode, Proxy, RedisServer, Reply};
 
 /// How long releases may take to arrive. This is shorter than the ttl, so that no key expires
 /// meanwhile.
@@ -34,11 +34,15 @@ pub(crate) struct Served {
 }
 
 impl Servers {
-    /// Starts `count` servers on free ports.
-    pub(crate) async fn start(count: usize) -> anyhow::Result<Self> {
+    /// Starts `count` servers on free ports, with this `maxmemory-policy`.
+    pub(crate) async fn start(count: usize, policy: &str) -> anyhow::Result<Self> {
         let servers = RedisServer::fleet(count).await?;
         let mut connections = Vec::with_capacity(count);
         for server in &servers {
+            let set_policy = ["CONFIG", "SET", "maxmemory-policy", policy];
+            if let Reply::Error(error) = server.command(&set_policy).await? {
+                bail!("--policy: {error}");
+            }
             let client = redis::Client::open(server.url())?;
             let config =
                 redis::AsyncConnectionConfig::new().set_response_timeout(Some(DRAINED_WITHIN));

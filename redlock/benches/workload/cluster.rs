@@ -15,6 +15,7 @@ pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Resul
             let free = Free {
                 kind,
                 load: Load::Many(Habit::NewNames),
+                tasks: bench.args.tasks,
                 time: bench.args.seconds,
                 is_cluster: true,
             };

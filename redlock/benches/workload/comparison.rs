@@ -39,6 +39,7 @@ pub(super) async fn compare(
             let free = Free {
                 kind,
                 load,
+                tasks: bench.args.tasks,
                 time: bench.args.seconds,
                 is_cluster: false,
             };

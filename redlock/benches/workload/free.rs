@@ -22,6 +22,8 @@ pub(crate) enum Load {
 pub(crate) struct Free {
     pub(crate) kind: Kind,
     pub(crate) load: Load,
+    /// The number of tasks with [`Load::Many`].
+    pub(crate) tasks: u32,
     pub(crate) time: Duration,
     /// Whether all URLs lead to one Redis Cluster.
     pub(crate) is_cluster: bool,
@@ -32,7 +34,7 @@ impl Free {
     pub(crate) async fn measure(self, contender: &Contender) -> anyhow::Result<Figures> {
         match self.load {
             Load::Lone => cycles(contender, self.time).await,
-            Load::Many(habit) => tasks(contender, habit, self.time).await,
+            Load::Many(habit) => tasks(contender, habit, self.tasks, self.time).await,
         }
     }
 }

@@ -10,7 +10,6 @@ use super::figures::Figures;
 use super::fresh_key;
 use crate::contender::{Contender, TTL};
 
-const TASKS: u32 = 64;
 /// The number of different ttls with [`Habit::SeveralTtls`].
 const TTLS: u32 = 4;
 
@@ -39,17 +38,18 @@ impl Habit {
     }
 }
 
-/// Runs the tasks for `time`.
+/// Runs `count` tasks for `time`.
 pub(super) async fn tasks(
     contender: &Contender,
     habit: Habit,
+    count: u32,
     time: Duration,
 ) -> anyhow::Result<Figures> {
     let started = Instant::now();
     let before = processor_time();
     let spawn = |number| tokio::spawn(task(contender.clone(), habit, number, started + time));
     let mut locks = 0;
-    for task in (0..TASKS).map(spawn).collect::<Vec<_>>() {
+    for task in (0..count).map(spawn).collect::<Vec<_>>() {
         locks += task.await??;
     }
     let processor = processor_time().saturating_sub(before);

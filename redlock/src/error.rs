@@ -413,10 +413,11 @@ fn tie_message(retry_after: Duration) -> String {
 }
 
 /// Returns a hint that tests can skip the wait with the setting `guard_off`, if one of `nodes` has
-/// just started. There is no hint after a failover, because a failover suggests that this is not a
-/// test.
+/// just started or lost keys. There is no hint after a failover, because a failover suggests that
+/// this is not a test.
 pub fn hint_for_tests(nodes: &[NodeFailure], guard_off: &str) -> String {
-    if nodes.iter().any(NodeFailure::has_just_started) {
+    let may_be_test = |node: &NodeFailure| node.has_just_started() || node.may_have_lost_keys();
+    if nodes.iter().any(may_be_test) {
         format!(" (in tests, `{guard_off}` skips this wait)")
     } else {
         String::new()

@@ -4,6 +4,7 @@ mod connection;
 mod eligibility;
 mod floor;
 mod info;
+mod marker;
 mod peers;
 mod primary;
 #[cfg(feature = "redis")]
@@ -24,6 +25,8 @@ use futures_util::future::BoxFuture;
 pub(crate) use self::floor::LongCountersReason;
 pub(crate) use self::info::{CLUSTER_WITHOUT_INFO_WARNING, UNVERIFIED_CERTIFICATE_WARNING};
 pub use self::info::{NodeInfo, Role};
+#[doc(hidden)]
+pub use self::marker::Marker;
 pub use self::peers::Peers;
 pub(crate) use self::primary::{CONFIRMATION_TTL, MIN_SAFE_DOWN_AFTER};
 #[cfg(feature = "tls-no-provider")]
@@ -152,6 +155,10 @@ pub struct NodeStatus {
     /// The Sentinels' `down-after-milliseconds`, if it is too short to keep locks exclusive while
     /// a machine is cut off.
     pub(crate) short_down_after: Option<Duration>,
+    /// Whether the node's marker reveals its restarts, even if the user may not run `INFO`.
+    pub(crate) has_marker: bool,
+    /// Why the marker cannot reveal every loss of keys.
+    pub(crate) marker_warning: Option<&'static str>,
     /// What an operator should know about the node's URL, its Sentinels or its cluster.
     pub(crate) warnings: Option<Arc<[Warning]>>,
 }

@@ -31,6 +31,7 @@ const RESTART_GUARD_LOG_MARGIN: Duration = Duration::from_secs(2);
 /// The state shared by all handles, guards and requests of one manager.
 pub(crate) struct Shared {
     pub(crate) nodes: Arc<Nodes>,
+    pub(crate) peers: Peers,
     pub(crate) queue: Arc<WaitQueue>,
     pub(crate) first_readers: FirstReaders,
     pub(crate) renewals: Arc<Renewals>,
@@ -50,7 +51,7 @@ pub(crate) struct Shared {
 impl Shared {
     pub(crate) fn new(
         nodes: Nodes,
-        peers: &Peers,
+        peers: Peers,
         prefix: String,
         owner: String,
         wait: Option<Duration>,
@@ -61,6 +62,7 @@ impl Shared {
             first_readers: FirstReaders::default(),
             renewals: Renewals::new(nodes.clock, peers.failover_signal()),
             nodes,
+            peers,
             prefix,
             owner,
             wait,

@@ -22,9 +22,9 @@ pub enum Cause {
     /// Redisson stores, or a value that never expires.
     #[error("wrong type")]
     WrongType,
-    /// The server was started or promoted so recently that it may be missing a lease that is still
-    /// valid.
-    #[error("started recently, does not vote for another {}", format_duration(*remaining))]
+    /// The server has started, been promoted or lost keys so recently that it may be missing a
+    /// lease that is still valid.
+    #[error("the restart guard lasts another {}", format_duration(*remaining))]
     Quarantined {
         /// The time until the node votes again.
         remaining: Duration,
@@ -80,6 +80,8 @@ pub(crate) enum FailureKind {
     ForeignCluster,
     /// The node is under the restart guard because of a failover rather than a restart.
     RecentFailover,
+    /// The node is under the restart guard only because its marker has changed.
+    LostKeys,
     /// The primary has neither a majority of the Sentinels nor a replica.
     CutOff,
 }
@@ -118,14 +120,20 @@ impl NodeFailure {
     }
 
     /// Whether the node is under the restart guard because it started, rather than because of a
-    /// failover.
+    /// failover or lost keys.
     pub(crate) fn has_just_started(&self) -> bool {
-        matches!(self.cause, Cause::Quarantined { .. }) && self.kind != FailureKind::RecentFailover
+        matches!(self.cause, Cause::Quarantined { .. }) && self.kind == FailureKind::Other
+    }
+
+    /// Whether the node is under the restart guard only because it may have lost keys.
+    #[doc(hidden)]
+    pub fn may_have_lost_keys(&self) -> bool {
+        self.kind == FailureKind::LostKeys
     }
 
     /// Formats the cause and the detail for a message.
     pub(crate) fn reason(&self) -> String {
-        let cause = describe_cause_or_failover(&self.cause, self.kind);
+        let cause = describe_cause(&self.cause, self.kind);
         match self.detail.as_str() {
             "" => cause,
             detail => format!("{cause} ({detail})"),
@@ -139,13 +147,13 @@ impl fmt::Display for NodeFailure {
     }
 }
 
-/// Describes `cause`, with a special case for failovers, which its `Display` text would report as a
-/// recent start.
-fn describe_cause_or_failover(cause: &Cause, kind: FailureKind) -> String {
+/// Describes `cause`. A recent start gets its own words, because its error has no detail that says
+/// what has started the restart guard.
+fn describe_cause(cause: &Cause, kind: FailureKind) -> String {
     match (cause, kind) {
-        (Cause::Quarantined { remaining }, FailureKind::RecentFailover) => {
+        (Cause::Quarantined { remaining }, FailureKind::Other) => {
             format!(
-                "the restart guard lasts another {}",
+                "started recently, does not vote for another {}",
                 format_duration(*remaining)
             )
         }
@@ -272,7 +280,7 @@ impl NodeError {
 
 impl fmt::Display for NodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let cause = describe_cause_or_failover(&self.cause, self.kind);
+        let cause = describe_cause(&self.cause, self.kind);
         match self.detail.as_str() {
             "" => f.write_str(&cause),
             detail => write!(f, "{cause}: {detail}"),

@@ -55,6 +55,7 @@ pub struct Builder {
     key_prefix: String,
     owner: Option<String>,
     restart_guard: RestartGuard,
+    ignores_lost_keys: bool,
     is_observer: bool,
     seed: Option<u64>,
     /// How many seconds ahead the wall clock runs in a simulation.
@@ -79,6 +80,7 @@ impl Redlock {
             key_prefix: String::new(),
             owner: None,
             restart_guard: RestartGuard::MaxTtl,
+            ignores_lost_keys: false,
             is_observer: false,
             seed: None,
             clock_error: 0,
@@ -204,14 +206,26 @@ impl Builder {
         self
     }
 
-    /// Sets how long a restarted node is kept from voting, so that it cannot grant a lock whose
-    /// holder it has forgotten. The default is [`RestartGuard::MaxTtl`]. With a shorter restart
-    /// guard, or none, a restart or failover can give a lock two holders.
+    /// Sets how long a node is kept from voting after it has restarted or lost keys, so that it
+    /// cannot grant a lock whose holder it has forgotten. The default is [`RestartGuard::MaxTtl`].
+    /// With a shorter restart guard, or none, a restart, a flush or a failover can give a lock two
+    /// holders.
     ///
     /// While this leaves too few nodes for a quorum, `lock` waits, and `try_lock` returns an error
     /// that says how much time is left.
     pub fn restart_guard(mut self, guard: RestartGuard) -> Self {
         self.restart_guard = guard;
+        self
+    }
+
+    /// Sets whether a node keeps voting although it may have lost keys. By default, a flush, an
+    /// eviction or a failover starts the [restart guard](Self::restart_guard), so a node that keeps
+    /// evicting never votes.
+    ///
+    /// If you pass `true`, each of these can give a lock two holders, so check fencing tokens.
+    /// Restarts that `INFO` shows and failovers behind Sentinels still start the restart guard.
+    pub fn ignore_lost_keys(mut self, ignore: bool) -> Self {
+        self.ignores_lost_keys = ignore;
         self
     }
 
@@ -279,6 +293,7 @@ impl Builder {
         };
         let peers = Peers::new(limits, guard, clock)
             .with_observer(self.is_observer)
+            .ignoring_lost_keys(self.ignores_lost_keys)
             .with_node_count(nodes.len());
         nodes.iter().for_each(|node| node.join(&peers));
         // Limit leases to the `max_ttl` that this client reports to the nodes. A restarted node is
@@ -291,7 +306,7 @@ impl Builder {
         crate::metrics::describe();
         let shared = Shared::new(
             Nodes::new(nodes, limits, clock, rng),
-            &peers,
+            peers,
             self.key_prefix,
             owner,
             wait,

@@ -137,6 +137,10 @@ impl Redlock {
     /// Sends `INFO` to every node, and returns each node's result.
     async fn fetch_server_info(&self) -> Vec<InfoResult> {
         let nodes = &self.shared.nodes;
+        if self.shared.peers.uses_markers() {
+            // The node's status shows the result, which arrives before the response to `INFO`.
+            nodes.start_round(|_| Some(Request::CheckMarker));
+        }
         let max_ttl = Some(nodes.limits.max_ttl);
         let round = nodes.start_round(|_| Some(Request::Info { max_ttl }));
         // Wait longer than a lock request would, because the state of a slow node is useful too.
@@ -213,7 +217,9 @@ impl Redlock {
         if findings.status.hides_restarts {
             problems.push(CLUSTER_WITHOUT_INFO_WARNING.to_owned());
         } else {
-            problems.extend(NodeInfo::problems(info, self.max_ttl));
+            let status = &findings.status;
+            problems.extend(NodeInfo::problems(info, self.max_ttl, status.has_marker));
+            problems.extend(status.marker_warning.map(str::to_owned));
         }
         // Being cut off is usually also the reason why the node does not vote, which is listed
         // above.

@@ -107,6 +107,11 @@ impl Redlock {
         Votes::from_causes(status.iter().map(|(_, ineligible)| ineligible.as_ref()))
     }
 
+    /// Returns how long the restart guard lasts, or `None` if it is off.
+    pub fn restart_guard_length(&self) -> Option<Duration> {
+        self.shared.peers.quarantine()
+    }
+
     /// Finds out which nodes vote by inspecting and briefly locking `name`. Returns `None` if the
     /// responses that arrive within `limit` are not enough to tell.
     pub async fn try_votes(&self, name: &str, limit: Duration) -> Option<Votes> {

@@ -19,7 +19,7 @@
 //!
 //! | if a call | its requests |
 //! |---|---|
-//! | finds no script, or is rejected for one of its keys | are sent again by the [replay], with the requests of all later calls |
+//! | finds no script or a stale marker, or is rejected for one of its keys | are sent again by the [replay], with the requests of all later calls |
 //! | is rejected for now, as with `BUSY` | fail. A release is postponed, and sent again |
 //! | loses its connection | are sent once more on the next connection. A release is sent until its keys have expired, or until the node is back if its acquire is [unanswered] |
 //! | gets no response | wait in a [stall], during which [spares] look for a connection that works |
@@ -61,7 +61,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
@@ -71,11 +71,15 @@ pub(crate) use self::pending::PendingRequest;
 pub(crate) use self::progress::ConnectProgress;
 #[cfg(feature = "redis")]
 pub(crate) use self::progress::ConnectStep;
+#[cfg(feature = "redis")]
+pub(crate) use self::replay::script_lost_error;
 use self::stall::StallTracker;
 use self::subscriptions::{Subscriptions, UnsubscribeOnDrop};
 #[cfg(any(feature = "redis", feature = "sim"))]
 pub(crate) use self::transport::CallLimits;
-pub(crate) use self::transport::{Call, CallError, Notice, Session, Transport};
+pub(crate) use self::transport::{
+    Call, CallError, CallOptions, HandshakeOptions, Notice, Session, Transport,
+};
 use self::worker::Worker;
 use crate::background;
 use crate::clock::Clock;
@@ -217,6 +221,8 @@ impl<S: Session + 'static> Connection<S> {
             publishes: known.publishes,
             hides_restarts: self.transport.is_cluster,
             long_counters: known.eligibility.long_counters_reason(),
+            has_marker: known.eligibility.marker.is_known(),
+            marker_warning: known.eligibility.marker.warning(),
             short_down_after: known
                 .eligibility
                 .sentinel_primary()
@@ -270,10 +276,18 @@ impl SharedState {
         limit.max(self.known.lock().eligibility.node_timeout())
     }
 
-    /// Loads the script on the server, and records its `INFO`.
+    fn handshake_options(&self) -> HandshakeOptions {
+        let eligibility = &self.known.lock().eligibility;
+        HandshakeOptions {
+            max_ttl: eligibility.max_ttl(),
+            checks_marker: eligibility.checks_marker(),
+            has_seen_marker: eligibility.marker.is_known(),
+        }
+    }
+
+    /// Loads the script on the server, and records its `INFO` and its marker.
     async fn handshake(&self, session: &mut impl Session) -> Result<(), NodeError> {
-        let max_ttl = self.known.lock().eligibility.max_ttl();
-        let info = session.handshake(max_ttl).await?;
+        let info = session.handshake(self.handshake_options()).await?;
         self.record_handshake(session, info.as_ref());
         Ok(())
     }
@@ -286,15 +300,23 @@ impl SharedState {
         known.publishes = session.publishes();
         known.eligibility.missing_permission = session.missing_permission();
         known.eligibility.without_floor = session.without_floor();
-        drop(known);
-        self.record_info(info);
+        known.eligibility.update_from_info(&self.name, info);
+        if let Some(checked) = session.checked_marker() {
+            known.eligibility.record_marker(checked);
+        }
+        self.record_response(known, info);
     }
 
-    /// Records the `INFO` of the connected server. Logs each of the server's problems once, and
-    /// logs the end of an outage once the node votes again.
+    /// Records the `INFO` of the connected server.
     fn record_info(&self, info: Option<&NodeInfo>) {
         let mut known = self.known.lock();
         known.eligibility.update_from_info(&self.name, info);
+        self.record_response(known, info);
+    }
+
+    /// Records that the server is up. Logs each of its problems once, and logs the end of an outage
+    /// once the node votes again.
+    fn record_response(&self, mut known: MutexGuard<'_, KnownStatus>, info: Option<&NodeInfo>) {
         known.connection = ConnectionState::Up;
         known.outage = None;
         known.has_slots |= info.is_some_and(|info| info.cluster);

@@ -10,18 +10,23 @@ use crate::clock::{Clock, Moment};
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::floor::{LongCountersReason, NodeTime};
+use crate::node::marker::{ExpectedMarker, Marker, MarkerState};
 use crate::node::primary::{CONFIRMATION_TTL, Primary};
 use crate::node::{CLUSTER_WITHOUT_INFO_WARNING, NodeInfo, Peers, Request, Role};
 use crate::protocol::resource::MAX_TTL_KEY;
-use crate::protocol::restart::RestartGuardState;
+use crate::protocol::restart::{GuardReason, RestartGuardState};
 
 const RECENT_PROMOTION_MESSAGE: &str = "a replica took over recently";
+const LOST_KEYS_MESSAGE: &str = "the node may have lost keys to a flush, an eviction or a failover; \
+    if it keeps evicting, set maxmemory-policy to noeviction, or risk a second holder with \
+    --ignore-lost-keys or `Builder::ignore_lost_keys`";
 
 /// What a node's handle knows about whether the node may vote.
 pub(crate) struct Eligibility {
     clock: Clock,
     peers: Option<Peers>,
     restart_guard: RestartGuardState,
+    pub(crate) marker: MarkerState,
     /// The `max_ttl` of another client, if it has extended the restart guard.
     prolonged_by: Option<Duration>,
     is_replica: bool,
@@ -51,6 +56,7 @@ impl Eligibility {
             clock,
             peers: None,
             restart_guard: RestartGuardState::default(),
+            marker: MarkerState::default(),
             prolonged_by: None,
             is_replica: false,
             missing_permission: None,
@@ -78,6 +84,33 @@ impl Eligibility {
     /// The longest lease of this client. `None` if the node belongs to no manager.
     pub(crate) fn max_ttl(&self) -> Option<Duration> {
         self.peers.as_ref().map(Peers::max_ttl)
+    }
+
+    /// Whether the node's marker is checked with each `INFO`.
+    pub(crate) fn checks_marker(&self) -> bool {
+        self.peers.as_ref().is_some_and(Peers::checks_markers)
+    }
+
+    /// Records the result of a check of the marker. A new marker is treated like a new start.
+    pub(crate) fn record_marker(&mut self, checked: Result<Marker, NodeError>) {
+        if let Some(age) = self.marker.record(checked) {
+            self.restart_guard
+                .record_loss(GuardReason::LostKeys, age, self.clock.now());
+        }
+    }
+
+    /// Returns the marker for a call with `requests`, if it needs one. A check needs it too,
+    /// because it must not backdate the successor of a marker that this client has seen.
+    pub(crate) fn marker_for<'a>(
+        &mut self,
+        mut requests: impl Iterator<Item = &'a Request>,
+    ) -> Option<ExpectedMarker> {
+        let is_needed =
+            |request: &Request| request.needs_marker() || matches!(request, Request::CheckMarker);
+        if !self.marker.is_known() || !requests.any(is_needed) {
+            return None;
+        }
+        self.marker.expect_at(self.clock.now())
     }
 
     /// The clock by which the manager proposes its tokens.
@@ -146,7 +179,8 @@ impl Eligibility {
         });
         self.update_from_info(name, info);
         if let Some(age) = age.filter(|_| !planted("fresh-promotion-ignored")) {
-            self.restart_guard.record_promotion(age, now);
+            self.restart_guard
+                .record_loss(GuardReason::Promotion, age, now);
         }
         let may_lack_keys = is_after_failover && former.is_some();
         if let Some(peers) = self.peers.as_ref().filter(|_| may_lack_keys) {
@@ -154,18 +188,17 @@ impl Eligibility {
         }
     }
 
-    /// Updates the state with the `INFO` of the node called `name`. Without `INFO`, restarts and
-    /// role changes cannot be detected, so the node votes.
+    /// Updates the state with the `INFO` of the node called `name`. Without `INFO`, only the marker
+    /// and the Sentinels can start the restart guard.
     pub(crate) fn update_from_info(&mut self, name: &str, info: Option<&NodeInfo>) {
         let time = info.and_then(|info| info.unix_micros);
         self.time = time.map(|time| NodeTime::new(time, self.client_clock()));
-        // Sentinels reveal a promotion even if the user may not run `INFO`, so carry on with an
-        // empty `INFO` in that case.
-        let silent = self.following.as_ref().map(|_| NodeInfo::default());
-        let (Some(peers), Some(info)) = (&self.peers, info.or(silent.as_ref())) else {
-            (self.restart_guard, self.is_replica) = (RestartGuardState::default(), false);
+        let Some(peers) = &self.peers else {
+            self.is_replica = false;
             return;
         };
+        let empty = NodeInfo::default();
+        let info = info.unwrap_or(&empty);
         let now = self.clock.now();
         let status = self
             .following
@@ -176,7 +209,7 @@ impl Eligibility {
         {
             // Other clients could use the old primary until the majority agreed.
             self.restart_guard
-                .record_promotion(now.since(agreed_at), now);
+                .record_loss(GuardReason::Promotion, now.since(agreed_at), now);
         }
         // The restart guard is how long a restarted server may not vote, and it must cover the
         // longest lease of any client. Read its length before `meet` replaces the server's last
@@ -210,8 +243,9 @@ impl Eligibility {
         let mut problems = if is_cluster {
             vec![CLUSTER_WITHOUT_INFO_WARNING.to_owned()]
         } else {
-            NodeInfo::problems(info, peers.limits.max_ttl)
+            NodeInfo::problems(info, peers.limits.max_ttl, self.marker.is_known())
         };
+        problems.extend(self.marker.warning().map(str::to_owned));
         let duplicate = peers.duplicate_of(name);
         problems.extend(duplicate.map(|other| Cause::SameServer { other }.to_string()));
         problems.extend(self.missing_permission.as_ref().map(NodeError::to_string));
@@ -239,6 +273,7 @@ impl Eligibility {
             .and_then(|peers| peers.duplicate_of(name));
         self.not_independent_primary_error(duplicate)
             .or_else(|| self.missing_permission.clone())
+            .or_else(|| self.marker.failure().cloned())
             .or_else(|| self.restart_guard_error())
     }
 
@@ -250,8 +285,14 @@ impl Eligibility {
     /// have granted them before the duplicate was known.
     pub(crate) fn rejection_for_request(&self, name: &str, request: &Request) -> Option<NodeError> {
         match request {
-            Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. } => None,
+            Request::Release { .. }
+            | Request::Inspect { .. }
+            | Request::Info { .. }
+            | Request::CheckMarker => None,
             Request::Acquire { .. } => self.ineligibility(name),
+            _ if request.needs_marker() && self.marker.failure().is_some() => {
+                self.marker.failure().cloned()
+            }
             Request::Extend { ttl, .. } if !ttl.is_zero() && self.old_primary_may_grant() => {
                 let detail = format!("{RECENT_PROMOTION_MESSAGE}, and cannot renew leases yet");
                 Some(NodeError::unsent(Cause::NotReady, detail))
@@ -295,18 +336,22 @@ impl Eligibility {
 
     fn restart_guard_error(&self) -> Option<NodeError> {
         let remaining = self.restart_guard_remaining()?;
-        let took_over = self
-            .restart_guard
-            .is_after_promotion()
-            .then(|| match &self.following {
-                Some(following) if !following.has_moved => {
-                    format!(
-                        "{RECENT_PROMOTION_MESSAGE}; starting or resetting most Sentinels has the same \
-                         effect"
-                    )
-                }
-                _ => RECENT_PROMOTION_MESSAGE.to_owned(),
-            });
+        let has_moved = self.following.as_ref().map(|following| following.has_moved);
+        let (kind, reason) = match self.restart_guard.reason()? {
+            GuardReason::Start => (FailureKind::Other, None),
+            GuardReason::Promotion if has_moved == Some(false) => {
+                let reason = format!(
+                    "{RECENT_PROMOTION_MESSAGE}; starting or resetting most Sentinels has the same \
+                     effect"
+                );
+                (FailureKind::RecentFailover, Some(reason))
+            }
+            GuardReason::Promotion => (
+                FailureKind::RecentFailover,
+                Some(RECENT_PROMOTION_MESSAGE.to_owned()),
+            ),
+            GuardReason::LostKeys => (FailureKind::LostKeys, Some(LOST_KEYS_MESSAGE.to_owned())),
+        };
         let prolonged = self.prolonged_by.map(|max_ttl| {
             format!(
                 "another client has a max_ttl of {max_ttl:?}; if that is a mistake, stop that \
@@ -314,11 +359,7 @@ impl Eligibility {
                  node, and restart this client"
             )
         });
-        let kind = match took_over {
-            Some(_) => FailureKind::RecentFailover,
-            None => FailureKind::Other,
-        };
-        let detail: Vec<_> = took_over.into_iter().chain(prolonged).collect();
+        let detail: Vec<_> = reason.into_iter().chain(prolonged).collect();
         let cause = Cause::Quarantined { remaining };
         Some(NodeError::unsent(cause, detail.join("; ")).with_kind(kind))
     }

@@ -76,18 +76,22 @@ impl NodeInfo {
     }
 
     /// Returns what an operator should change. `info` is `None` if the user may not run `INFO`, and
-    /// `max_ttl` is the client's own.
-    pub(crate) fn problems(info: Option<&Self>, max_ttl: Duration) -> Vec<String> {
-        let Some(info) = info else {
-            return vec![
-                "INFO is not permitted, so restarts of the node cannot be detected".to_owned(),
-            ];
-        };
+    /// `max_ttl` is the client's own. A node that `has_marker` reveals its restarts without `INFO`.
+    pub(crate) fn problems(
+        info: Option<&Self>,
+        max_ttl: Duration,
+        has_marker: bool,
+    ) -> Vec<String> {
         let mut problems = Vec::new();
-        if info.uptime_seconds.is_none() {
-            problems
-                .push("INFO has no uptime, so restarts of the node cannot be detected".to_owned());
+        if !has_marker && info.is_none_or(|info| info.uptime_seconds.is_none()) {
+            let reason = info.map_or("is not permitted", |_| "has no uptime");
+            problems.push(format!(
+                "INFO {reason}, so restarts of the node cannot be detected"
+            ));
         }
+        let Some(info) = info else {
+            return problems;
+        };
         problems.extend(info.eviction_problem());
         problems.extend(info.memory_problem());
         if let Some(ahead) = info

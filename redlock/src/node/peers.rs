@@ -24,6 +24,7 @@ pub struct Peers {
     guard: RestartGuard,
     /// Whether the manager takes no locks.
     is_observer: bool,
+    ignores_lost_keys: bool,
     /// Whether the manager has only one node.
     pub(super) is_only_node: bool,
     servers: Arc<Mutex<BTreeMap<String, ServerReport>>>,
@@ -54,6 +55,7 @@ impl Peers {
             clock,
             guard,
             is_observer: false,
+            ignores_lost_keys: false,
             is_only_node: false,
             servers: Arc::default(),
             has_duplicates: Arc::default(),
@@ -67,6 +69,25 @@ impl Peers {
             is_observer,
             ..self
         }
+    }
+
+    /// Sets whether nodes vote although they may have lost keys.
+    pub(crate) fn ignoring_lost_keys(self, ignores_lost_keys: bool) -> Self {
+        Self {
+            ignores_lost_keys,
+            ..self
+        }
+    }
+
+    /// Whether the restart guard also follows the nodes' markers.
+    pub(crate) fn uses_markers(&self) -> bool {
+        self.guard != RestartGuard::Off && !self.ignores_lost_keys
+    }
+
+    /// Whether connections check their node's marker by themselves. An observer has no need to, and
+    /// a check may write.
+    pub(super) fn checks_markers(&self) -> bool {
+        self.uses_markers() && !self.is_observer
     }
 
     /// Notes how many `nodes` the manager has.

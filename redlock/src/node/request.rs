@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::failpoint::planted;
-use crate::node::NodeInfo;
+use crate::node::{Marker, NodeInfo};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::Claim;
 
@@ -77,6 +77,9 @@ pub enum Request {
         /// clients know how long to wait after a restart.
         max_ttl: Option<Duration>,
     },
+    /// Return the node's marker, after replacing it if the node may have lost keys.
+    #[doc(hidden)]
+    CheckMarker,
 }
 
 /// A node's reply to a request.
@@ -111,6 +114,9 @@ pub enum Reply {
     Keys(Vec<KeyState>),
     /// The reply to `Info`, which is `None` if the user may not run `INFO`.
     Info(Option<Box<NodeInfo>>),
+    /// The reply to `CheckMarker`.
+    #[doc(hidden)]
+    Marker(Box<Marker>),
 }
 
 /// The state of one key on one node.
@@ -172,8 +178,16 @@ impl Request {
         match self {
             Self::Acquire { .. } | Self::Raise { .. } | Self::Extend { .. } => true,
             Self::Heal { claim, token, .. } => claim.is_shared() || *token != FencingToken::ZERO,
-            Self::Release { .. } | Self::Inspect { .. } | Self::Info { .. } => false,
+            Self::Release { .. } | Self::Inspect { .. } | Self::Info { .. } | Self::CheckMarker => {
+                false
+            }
         }
+    }
+
+    /// Whether the request can give a lease a key that it does not have. A node that has lost keys
+    /// must not run it, so its call carries the marker.
+    pub(crate) fn needs_marker(&self) -> bool {
+        matches!(self, Self::Acquire { .. } | Self::Heal { .. }) && self.uses_counters()
     }
 
     /// Returns the claim of the request, if it has one.
@@ -184,7 +198,7 @@ impl Request {
             | Self::Extend { claim, .. }
             | Self::Heal { claim, .. }
             | Self::Release { claim, .. } => Some(claim),
-            Self::Inspect { .. } | Self::Info { .. } => None,
+            Self::Inspect { .. } | Self::Info { .. } | Self::CheckMarker => None,
         }
     }
 

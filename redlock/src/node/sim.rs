@@ -5,6 +5,7 @@
 //! servers.
 
 mod counters;
+mod marker;
 mod network;
 mod server;
 mod sharing;
@@ -172,6 +173,16 @@ impl SimNode {
         self.server.lock().start(keep_data);
     }
 
+    /// Deletes all keys while the node keeps running, as `FLUSHALL` does.
+    pub fn flush(&self) {
+        self.server.lock().flush();
+    }
+
+    /// Drops the lock key `key` if it is held, as a full server does under a policy that evicts.
+    pub fn evict(&self, key: &str) {
+        self.server.lock().evict(key);
+    }
+
     /// Returns whether the node is running.
     #[must_use]
     pub fn is_up(&self) -> bool {
@@ -216,7 +227,8 @@ impl Route {
 }
 
 impl DirectHandle {
-    /// Rereads the node's `INFO` if the node has restarted or its restart guard has run out.
+    /// Rereads the node's `INFO` if the node has restarted or its restart guard has run out, and
+    /// checks the marker.
     fn refresh_info_if_outdated(&mut self, name: &str, server: &mut Server) {
         let max_ttl = self.eligibility.max_ttl();
         if self.start != Some(server.starts)
@@ -227,6 +239,10 @@ impl DirectHandle {
             self.start = Some(server.starts);
         } else if let Some(max_ttl) = max_ttl {
             server.record_max_ttl(max_ttl);
+        }
+        if self.eligibility.checks_marker() {
+            let marker = server.check_marker(self.eligibility.marker.is_known());
+            self.eligibility.record_marker(Ok(marker));
         }
     }
 
@@ -248,6 +264,7 @@ impl DirectHandle {
             handle: Some(handle_id),
             clock: self.eligibility.client_clock(),
             time: self.eligibility.time_for_high_water_mark(),
+            has_seen_marker: self.eligibility.marker.is_known(),
         };
         server.apply(caller, request)
     }

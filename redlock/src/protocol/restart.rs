@@ -8,9 +8,9 @@ use std::time::Duration;
 use crate::clock::Moment;
 use crate::failpoint::planted;
 
-/// How long a restarted node is kept from voting on new locks. During this period, requests for new
-/// locks fail on that node with `Cause::Quarantined`, but it still
-/// accepts renewals and releases.
+/// How long a node is kept from voting on new locks after it has restarted or
+/// [lost keys](crate::Builder::ignore_lost_keys). During this period, requests for new locks fail
+/// on that node with `Cause::Quarantined`, but it still accepts renewals and releases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RestartGuard {
@@ -25,7 +25,7 @@ pub enum RestartGuard {
     /// Wait for a fixed time, however long the leases are. If that is shorter than
     /// [`MaxTtl`](Self::MaxTtl) would wait, a restart or failover can give a lock two holders.
     For(Duration),
-    /// Let a restarted node vote immediately, so a restart or failover can give a lock two
+    /// Let every node vote immediately, so a restart, a flush or a failover can give a lock two
     /// holders. Use this only in tests, if your nodes never lose their data, or if you check
     /// fencing tokens.
     Off,
@@ -73,9 +73,19 @@ impl StartReport {
                 let passed = i64::try_from(passed.as_secs()).unwrap_or(i64::MAX);
                 later.saturating_add(2) >= uptime.saturating_add(passed)
             }
-            _ => true,
+            // A server that has only now begun to report its uptime may be a new one.
+            _ => self.uptime.is_some() || later.uptime.is_none(),
         }
     }
+}
+
+/// What has started a restart guard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GuardReason {
+    Start,
+    Promotion,
+    /// The node's marker has changed.
+    LostKeys,
 }
 
 /// Tracks the restart guard of the server that was last seen on a node.
@@ -95,8 +105,7 @@ struct ObservedServer {
     /// How long the server is kept from voting after it starts.
     length: Duration,
     has_ended: bool,
-    /// Whether the restart guard was triggered by a promotion rather than a start.
-    is_after_promotion: bool,
+    reason: GuardReason,
 }
 
 impl ObservedServer {
@@ -135,6 +144,13 @@ impl RestartGuardState {
                     .is_same_start_as(&start, now.since(server.reported_at))
         };
         let server = match self.server.take().filter(is_known) {
+            // Keep the current length, for the next time that this server loses keys.
+            Some(server) if server.has_ended => ObservedServer {
+                start,
+                reported_at: now,
+                length,
+                ..server
+            },
             Some(server) => ObservedServer {
                 start,
                 reported_at: now,
@@ -148,7 +164,11 @@ impl RestartGuardState {
                 up_for,
                 length,
                 has_ended: false,
-                is_after_promotion: was_promoted,
+                reason: if was_promoted {
+                    GuardReason::Promotion
+                } else {
+                    GuardReason::Start
+                },
             },
         };
         let has_ended = server.has_ended || server.guard_ends_at() <= now;
@@ -158,26 +178,28 @@ impl RestartGuardState {
         });
     }
 
-    /// Records that the server became the primary only `age` ago. The restart guard then lasts at
+    /// Records that the server may have lost keys only `age` ago. The restart guard then lasts at
     /// least as long as if the server had started at that time, even if an earlier restart guard
     /// has already ended.
-    pub(crate) fn record_promotion(&mut self, age: Duration, now: Moment) {
+    pub(crate) fn record_loss(&mut self, reason: GuardReason, age: Duration, now: Moment) {
         let Some(server) = &mut self.server else {
             return;
         };
         let until = now.after(server.length.saturating_sub(age));
-        if until > server.guard_ends_at().max(now) {
-            // If the server also started at about that time, report the start as the reason.
+        if until > now && (server.has_ended || until > server.guard_ends_at()) {
+            // If a restart guard started at about the same time, keep its reason, which is the more
+            // specific one.
             let is_much_later = until.since(server.guard_ends_at()) > Duration::from_secs(2);
-            server.is_after_promotion |= server.has_ended || is_much_later;
+            if server.has_ended || is_much_later {
+                server.reason = reason;
+            }
             (server.first_seen_at, server.up_for, server.has_ended) = (now, age, false);
         }
     }
 
-    pub(crate) fn is_after_promotion(&self) -> bool {
-        self.server
-            .as_ref()
-            .is_some_and(|server| server.is_after_promotion)
+    /// Returns what has started the latest restart guard.
+    pub(crate) fn reason(&self) -> Option<GuardReason> {
+        Some(self.server.as_ref()?.reason)
     }
 
     /// Whether the restart guard is keeping the node from voting. This needs no clock, because only
@@ -274,12 +296,12 @@ mod tests {
         let now = Clock::System.now();
         let mut quarantine = RestartGuardState::default();
         assert_eq!(left(&mut quarantine, up("a", 3600), now), None);
-        quarantine.record_promotion(LENGTH, now);
+        quarantine.record_loss(GuardReason::Promotion, LENGTH, now);
         assert_eq!(quarantine.remaining(now), None);
-        quarantine.record_promotion(second(4), now);
+        quarantine.record_loss(GuardReason::Promotion, second(4), now);
         assert_eq!(left(&mut quarantine, up("a", 3600), now), Some(7));
-        assert!(quarantine.is_after_promotion());
-        quarantine.record_promotion(second(9), now);
+        assert_eq!(quarantine.reason(), Some(GuardReason::Promotion));
+        quarantine.record_loss(GuardReason::Promotion, second(9), now);
         assert_eq!(quarantine.remaining(now), Some(second(7)));
     }
 

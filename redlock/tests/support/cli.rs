@@ -46,6 +46,7 @@ pub(crate) fn unconfigured_command(args: &[&str]) -> Command {
         .args(args)
         .env_remove("REDLOCK_NODES")
         .env_remove("REDLOCK_KEY_PREFIX")
+        .env_remove("REDLOCK_IGNORE_LOST_KEYS")
         .env_remove("REDLOCK_MAX_TTL")
         .env_remove("REDLOCK_RESTART_GUARD");
     command

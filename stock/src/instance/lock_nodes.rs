@@ -48,7 +48,10 @@ impl LeaseTimes {
     }
 
     fn redlock_builder(self) -> Builder {
-        Redlock::builder().ttl(self.ttl).max_ttl(self.max_ttl)
+        let builder = Redlock::builder().ttl(self.ttl).max_ttl(self.max_ttl);
+        // The database keeps the stock correct even if a lease has two holders, so a node that
+        // evicts keys is more useful than one that does not vote.
+        builder.ignore_lost_keys(true)
     }
 }
 

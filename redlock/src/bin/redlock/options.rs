@@ -285,11 +285,15 @@ pub(crate) struct NodeOptions {
     /// REDLOCK_MAX_TTL, or a restart can give a lock two holders [default: 10s].
     #[arg(long, value_parser = parse_time, value_name = "TIME")]
     pub(crate) max_ttl: Option<Duration>,
-    /// How long a restarted node is kept from voting: max-ttl, off, or a number of seconds.
-    /// With less than the default, a restart or failover can give a lock two holders
+    /// How long a node is kept from voting after it restarts or loses keys: max-ttl, off, or a
+    /// number of seconds. With less than the default, a lock can get two holders
     /// [default: REDLOCK_RESTART_GUARD, else max-ttl].
     #[arg(long, value_parser = parse_restart_guard, value_name = "GUARD")]
     pub(crate) restart_guard: Option<RestartGuard>,
+    /// Let a node vote after a flush, an eviction or a failover, which can give a lock two holders
+    /// [default: REDLOCK_IGNORE_LOST_KEYS].
+    #[arg(long)]
+    pub(crate) ignore_lost_keys: bool,
     /// How long nodes keep a name's last fencing token, which takes up memory. Only `run` applies
     /// the default [default: 24h].
     #[arg(long, value_parser = parse_time, value_name = "TIME")]

@@ -16,6 +16,7 @@ use crate::output::{FatalError, Output};
 const NODES_VAR: &str = "REDLOCK_NODES";
 const MAX_TTL_VAR: &str = "REDLOCK_MAX_TTL";
 const RESTART_GUARD_VAR: &str = "REDLOCK_RESTART_GUARD";
+const IGNORE_LOST_KEYS_VAR: &str = "REDLOCK_IGNORE_LOST_KEYS";
 const NODE_URLS_HINT: &str = "expected redis://, rediss://, redis+cluster://, redis+sentinel:// or \
     unix:// URLs, separated by commas";
 
@@ -127,7 +128,8 @@ impl NodeUrls {
             .fold(Redlock::builder(), Builder::node)
             .key_prefix(&options.key_prefix)
             .node_timeout(options.node_timeout)
-            .restart_guard(read_restart_guard(options)?);
+            .restart_guard(read_restart_guard(options)?)
+            .ignore_lost_keys(options.ignore_lost_keys || read_switch(IGNORE_LOST_KEYS_VAR)?);
         let builder = match options.remember_tokens {
             Some(time) => builder.remember_tokens(time),
             None => builder,
@@ -248,6 +250,15 @@ fn read_restart_guard(options: &NodeOptions) -> Result<RestartGuard, FatalError>
     };
     parse_restart_guard(&text)
         .map_err(|allowed| invalid_variable(RESTART_GUARD_VAR, &text, &allowed))
+}
+
+/// Reads a variable that turns something on. It is off if the variable is unset.
+fn read_switch(name: &str) -> Result<bool, FatalError> {
+    match read_env_var(name)?.as_deref() {
+        None | Some("0" | "false") => Ok(false),
+        Some("1" | "true") => Ok(true),
+        Some(text) => Err(invalid_variable(name, text, "expected true, false, 1 or 0")),
+    }
 }
 
 fn invalid_variable(name: &str, text: &str, why: &str) -> FatalError {

@@ -52,9 +52,8 @@ impl fmt::Display for Preflight {
             writeln!(f, "{note}")?;
         }
         f.write_str(
-            "this check cannot detect: FLUSHALL, a failover behind one address, a proxy that routes \
-             by key prefix or keeps connections open across a restart, or a clock change between \
-             a restart and the client's first contact",
+            "this check cannot detect: the deletion of single keys, an old primary that still takes \
+             writes after a failover, or a proxy that routes by key prefix",
         )
     }
 }
@@ -105,8 +104,8 @@ impl fmt::Display for NodePreflight {
             }
         }
         match &self.ineligible {
-            // Leave out the cause, because the warning already says whether the server was started
-            // or promoted.
+            // Leave out the cause, because the warning already says what has started the restart
+            // guard.
             Some(Cause::Quarantined { remaining }) => {
                 write!(
                     f,

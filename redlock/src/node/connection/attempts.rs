@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use super::spares::SpareConnections;
 use super::transport::ReadyConnection;
-use super::{ConnectProgress, Session, Transport};
+use super::{ConnectProgress, HandshakeOptions, Session, Transport};
 use crate::error::NodeError;
 
 /// How long an attempt to connect may take before it counts as failed, unless the node timeout is
@@ -37,18 +37,18 @@ impl<S: Session + 'static> ConnectAttempts<S> {
         }
     }
 
-    /// Makes one attempt to connect, and reports `max_ttl` to the server. Returns the first
+    /// Makes one attempt to connect. Returns the first
     /// connection that comes up, whether from this attempt, the slow attempt or `spares`. If none
     /// is up after `limit`, the error names the slowest step.
     pub(super) async fn connect(
         &mut self,
         spares: &mut SpareConnections<S>,
         limit: Duration,
-        max_ttl: Option<Duration>,
+        options: HandshakeOptions,
     ) -> Result<ReadyConnection<S>, NodeError> {
         let progress = ConnectProgress::new();
         let transport = Arc::clone(&self.transport);
-        let mut attempt = Box::pin(transport.open_and_handshake(progress.clone(), max_ttl));
+        let mut attempt = Box::pin(transport.open_and_handshake(progress.clone(), options));
         let in_time = tokio::select! {
             biased;
             connected = spares.wait_and_take() => Ok(Ok(connected)),

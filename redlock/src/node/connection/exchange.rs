@@ -16,7 +16,7 @@ use super::calls::{InFlightCall, InFlightCalls};
 use super::inbox::Inbox;
 use super::lanes::{Lane, Lanes};
 use super::replay::Replay;
-use super::{Call, Notice, PendingRequest, Session, SharedState};
+use super::{Call, CallOptions, Notice, PendingRequest, Session, SharedState};
 use crate::error::{Cause, NodeError};
 use crate::metrics;
 use crate::node::primary::Primary;
@@ -28,7 +28,7 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often `INFO` is sent.
 const INFO_INTERVAL: Duration = Duration::from_secs(5);
 /// The shortest time between two periodic `INFO` requests. They are sent sooner at the end of the
-/// restart guard, because the node needs one more `INFO` before it can vote.
+/// restart guard and after a failed check of the marker, because the node cannot vote until then.
 const MIN_INFO_INTERVAL: Duration = Duration::from_millis(250);
 /// How long to wait before resending a release that the node has rejected.
 const RELEASE_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -49,8 +49,8 @@ pub(super) struct Exchange<'a, S: Session> {
     /// The node's fastest response time so far. A response does not count as late until this much
     /// time has passed.
     round_trip: Option<Duration>,
-    /// When the next `INFO` is due. `INFO` shows whether the server has restarted or changed its
-    /// role.
+    /// When the next `INFO` is due, along with the next check of the marker. They show whether the
+    /// server has restarted, changed its role or lost keys.
     next_info: Instant,
     replay: Replay,
     postponed: PostponedReleases,
@@ -105,6 +105,9 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                 if self.inbox.is_closed_and_empty() && self.postponed.is_empty() {
                     return Ok(());
                 }
+            }
+            if self.next_info < check.deadline() {
+                check.as_mut().reset(self.next_info);
             }
             let has_room = self.may_send_another_call();
             tokio::select! {
@@ -182,6 +185,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         if now >= self.next_info {
             let known = self.state.known.lock();
             let max_ttl = known.eligibility.max_ttl();
+            let checks_marker = known.eligibility.checks_marker();
             let has_lost_floor = self.floor_rechecked_at.is_some()
                 && self.session.without_floor() == Some(LongCountersReason::Forbidden);
             if known.eligibility.missing_permission.is_some() || has_lost_floor {
@@ -191,14 +195,24 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                 self.replay.queue_after_reload([]);
             }
             drop(known);
-            let info =
-                PendingRequest::without_caller(Request::Info { max_ttl }, &self.state.backlog);
-            self.send_call(vec![info]);
+            // Check the marker first, so that `INFO` cannot end a restart guard that must go on.
+            let check = checks_marker.then_some(Request::CheckMarker);
+            for request in check.into_iter().chain([Request::Info { max_ttl }]) {
+                let pending = PendingRequest::without_caller(request, &self.state.backlog);
+                self.send_call(vec![pending]);
+            }
             self.next_info = now + time_until_next_info(self.state);
         }
         Ok(self
             .next_info
             .min(self.silent_since().unwrap_or(now) + silence))
+    }
+
+    /// Brings the next `INFO` forward if a check of the marker has just stopped the node from
+    /// voting.
+    fn reschedule_info(&mut self) {
+        let due = Instant::now() + time_until_next_info(self.state);
+        self.next_info = self.next_info.min(due);
     }
 
     /// Returns when the server's current silence started, if it owes a response. This is always
@@ -249,9 +263,9 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             let needs_own_call = pending.needs_own_call;
             keys += pending.request.lock_keys().len();
             match pending.request {
-                // Send `INFO` in a call of its own, because it is a Redis command and not an
-                // operation of the lock script.
-                Request::Info { .. } => self.send_call(vec![pending]),
+                // Send these in calls of their own. `INFO` is no operation of the lock script, and
+                // a stale marker must not stop its own check.
+                Request::Info { .. } | Request::CheckMarker => self.send_call(vec![pending]),
                 _ => requests.extend(self.filter_sendable(pending)),
             }
             next = if keys < max_keys && !needs_own_call {
@@ -288,13 +302,14 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     }
 
     fn send_call(&mut self, requests: Vec<PendingRequest>) {
-        let time = self
-            .state
-            .known
-            .lock()
-            .eligibility
-            .time_for_high_water_mark();
-        let call = self.session.call(&requests, time);
+        let mut known = self.state.known.lock();
+        let eligibility = &mut known.eligibility;
+        let options = CallOptions {
+            time: eligibility.time_for_high_water_mark(),
+            marker: eligibility.marker_for(requests.iter().map(|pending| &pending.request)),
+        };
+        drop(known);
+        let call = self.session.call(&requests, options);
         self.track_call(requests, call);
     }
 
@@ -350,8 +365,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         }
     }
 
-    /// Reloads the script. This also refreshes the `INFO`, because a missing script may mean that
-    /// the server has restarted.
+    /// Reloads the script. This also refreshes the `INFO` and the marker, because a missing script
+    /// may mean that the server has restarted.
     async fn reload_script(&mut self) -> Result<(), NodeError> {
         debug_assert!(
             self.in_flight.is_empty(),
@@ -373,6 +388,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             .map_err(silent)??;
         self.state.stall.end();
         self.watched_lane = None;
+        self.reschedule_info();
         Ok(())
     }
 
@@ -426,7 +442,12 @@ impl PostponedReleases {
 }
 
 fn time_until_next_info(state: &SharedState) -> Duration {
-    let remaining = state.known.lock().eligibility.restart_guard_remaining();
+    let eligibility = &state.known.lock().eligibility;
+    let failure = eligibility.marker.failure();
+    if failure.is_some_and(|failure| !failure.is_lasting()) {
+        return MIN_INFO_INTERVAL;
+    }
+    let remaining = eligibility.restart_guard_remaining();
     remaining.map_or(INFO_INTERVAL, |left| {
         left.clamp(MIN_INFO_INTERVAL, INFO_INTERVAL)
     })

@@ -1,7 +1,7 @@
 //! Requests that must be sent again in their original order. A replay starts when a call finds no
-//! script on the server, or a shared call is rejected because of one of its keys. It includes the
-//! requests of all later calls, and is sent once no call is in flight and the script has been
-//! loaded.
+//! script or a stale marker on the server, or a shared call is rejected because of one of its keys.
+//! It includes the requests of all later calls, and is sent once no call is in flight and the
+//! script has been loaded.
 
 use super::PendingRequest;
 use crate::error::{Cause, FailureKind, NodeError};
@@ -9,8 +9,13 @@ use crate::error::{Cause, FailureKind, NodeError};
 /// How many times in a row a server may lose the script before its connection is closed.
 const MAX_CONSECUTIVE_RELOADS: u32 = 20;
 
-const SCRIPT_LOST_MESSAGE: &str = "the node keeps losing the lock script, so it is probably a \
-    proxy that shards keys over several servers; a proxy must front a single server";
+const SCRIPT_LOST_MESSAGE: &str = "the node keeps losing the lock script or its marker, so it is \
+    probably a proxy that shards keys over several servers; a proxy must front a single server";
+
+/// Returns the error for a node that lacks what the client has just put there.
+pub(crate) fn script_lost_error() -> NodeError {
+    NodeError::new(Cause::Protocol, SCRIPT_LOST_MESSAGE).with_kind(FailureKind::ShardingProxy)
+}
 
 /// Whether the script must be loaded, and what to send then.
 #[derive(Default)]
@@ -60,8 +65,7 @@ impl Replay {
             // NOTE: do not get around this by loading the script on every server behind a proxy.
             // The missing script is all that stops older clients there, which share calls. Do not
             // retry with `EVAL` either, because a release in flight could overtake its acquire.
-            let error = NodeError::new(Cause::Protocol, SCRIPT_LOST_MESSAGE);
-            return Err(error.with_kind(FailureKind::ShardingProxy));
+            return Err(script_lost_error());
         }
         Ok(())
     }

@@ -16,7 +16,9 @@ use tokio::time::{Instant, timeout};
 use super::progress::ConnectStep;
 use super::stall::{SpareRequest, next_spare_at};
 use super::transport::ReadyConnection;
-use super::{CallError, ConnectProgress, PendingRequest, Session, SharedState, Transport};
+use super::{
+    CallError, CallOptions, ConnectProgress, PendingRequest, Session, SharedState, Transport,
+};
 use crate::error::FailureKind;
 use crate::node::Request;
 
@@ -120,9 +122,9 @@ impl<S: Session + 'static> SpareConnections<S> {
     /// Starts an attempt. It succeeds only if it can read `silent_key`, because a connection to a
     /// cluster also comes up while a shard hangs.
     fn start_attempt(&mut self, silent_key: Option<String>) {
-        let max_ttl = self.state.known.lock().eligibility.max_ttl();
+        let options = self.state.handshake_options();
         let progress = ConnectProgress::new();
-        let opening = Arc::clone(&self.transport).open_and_handshake(progress.clone(), max_ttl);
+        let opening = Arc::clone(&self.transport).open_and_handshake(progress.clone(), options);
         let read = |key| {
             PendingRequest::without_caller(
                 Request::Inspect { keys: [key].into() },
@@ -134,7 +136,7 @@ impl<S: Session + 'static> SpareConnections<S> {
         let attempt = async move {
             let mut connected = opening.await.ok()?;
             if let Some(probe) = probe {
-                let reading = connected.session.call(&[probe], None);
+                let reading = connected.session.call(&[probe], CallOptions::default());
                 match reading.await {
                     Ok(_) => {}
                     // A shard that forbids the key has responded too.

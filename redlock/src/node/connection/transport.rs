@@ -10,6 +10,7 @@ use super::progress::ConnectStep;
 use super::{ConnectProgress, PendingRequest};
 use crate::clock::Clock;
 use crate::error::NodeError;
+use crate::node::marker::{ExpectedMarker, Marker};
 use crate::node::primary::Primary;
 use crate::node::{LongCountersReason, NodeInfo, Response};
 use crate::rng::Rng;
@@ -30,6 +31,24 @@ pub(crate) struct Transport<S> {
     pub(crate) is_cluster: bool,
 }
 
+/// What a handshake tells the server, and what it asks.
+#[derive(Clone, Copy)]
+pub(crate) struct HandshakeOptions {
+    /// The client's longest lease, which the server records.
+    pub(crate) max_ttl: Option<Duration>,
+    pub(crate) checks_marker: bool,
+    pub(crate) has_seen_marker: bool,
+}
+
+/// What a call carries besides its requests.
+#[derive(Default)]
+pub(crate) struct CallOptions {
+    /// The client's time of day, if the call raises the high-water mark to it and uses short
+    /// counters.
+    pub(crate) time: Option<u64>,
+    pub(crate) marker: Option<ExpectedMarker>,
+}
+
 /// A connection that is ready for requests.
 pub(super) struct ReadyConnection<S> {
     pub(super) session: S,
@@ -40,16 +59,16 @@ pub(super) struct ReadyConnection<S> {
 }
 
 impl<S: Session> Transport<S> {
-    /// Connects, loads the script, and reports `max_ttl` to the server.
+    /// Connects, and runs the [handshake](Session::handshake).
     pub(super) async fn open_and_handshake(
         self: Arc<Self>,
         progress: ConnectProgress,
-        max_ttl: Option<Duration>,
+        options: HandshakeOptions,
     ) -> Result<ReadyConnection<S>, NodeError> {
         let mut session = (self.connect)(progress.clone()).await?;
         progress.start_step(ConnectStep::FirstResponse);
         let asked_at = Instant::now();
-        let info = session.handshake(max_ttl).await?;
+        let info = session.handshake(options).await?;
         Ok(ReadyConnection {
             session,
             info,
@@ -63,16 +82,22 @@ pub(crate) trait Session: Send {
     /// The response to a call, before it is decoded.
     type RawResponse: Send;
 
-    /// Loads the script, reports the client's `max_ttl`, and returns the server's `INFO`. Returns
-    /// `None` if the user may not run `INFO`.
+    /// Loads the script, reports the client's `max_ttl`, checks the marker, and returns the
+    /// server's `INFO`. Returns `None` if the user may not run `INFO`.
     fn handshake(
         &mut self,
-        max_ttl: Option<Duration>,
+        options: HandshakeOptions,
     ) -> impl Future<Output = Result<Option<NodeInfo>, NodeError>> + Send;
 
     /// Returns the error for new locks, if the last [`handshake`](Self::handshake) has found that
     /// the user lacks a command.
     fn missing_permission(&self) -> Option<NodeError> {
+        None
+    }
+
+    /// Returns the result of the marker's check in the last [`handshake`](Self::handshake), if it
+    /// had one.
+    fn checked_marker(&self) -> Option<Result<Marker, NodeError>> {
         None
     }
 
@@ -98,9 +123,12 @@ pub(crate) trait Session: Send {
         None
     }
 
-    /// Sends `requests` as one call when the returned future is first polled. If the client's
-    /// `time` of day is given, the call raises the high-water mark to it and uses short counters.
-    fn call(&mut self, requests: &[PendingRequest], time: Option<u64>) -> Call<Self::RawResponse>;
+    /// Sends `requests` as one call when the returned future is first polled.
+    fn call(
+        &mut self,
+        requests: &[PendingRequest],
+        options: CallOptions,
+    ) -> Call<Self::RawResponse>;
 
     /// Decodes the response to a call into one reply per request, in order.
     fn decode_replies(requests: &[PendingRequest], response: Self::RawResponse) -> Vec<Response>;
@@ -125,6 +153,8 @@ pub(crate) type Call<A> = BoxFuture<'static, Result<A, CallError>>;
 pub(crate) enum CallError {
     /// The server has lost the script, so the call did not run.
     UnknownScript,
+    /// The server does not have the marker that the call expects, so the call did not run.
+    StaleMarker,
     /// The server rejected the call.
     Rejected(NodeError),
     /// A shard of a cluster either has not responded in time, and may still run the call, or does

@@ -96,8 +96,8 @@ impl<S: Session + 'static> Worker<S> {
 
     async fn connect(&mut self, outage: Option<&NodeError>) -> Result<S, NodeError> {
         let limit = self.state.at_least_node_timeout(CONNECT_TIMEOUT);
-        let max_ttl = self.state.known.lock().eligibility.max_ttl();
-        let connecting = self.attempts.connect(&mut self.spares, limit, max_ttl);
+        let options = self.state.handshake_options();
+        let connecting = self.attempts.connect(&mut self.spares, limit, options);
         let ReadyConnection {
             session,
             info,

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use redis::{Cmd, RedisWrite as _};
 
+use super::permissions::PROBE_KEY;
 use super::script::SCRIPT;
 use crate::node::connection::PendingRequest;
+use crate::node::marker::{Comparison, ExpectedMarker};
 use crate::node::request::Request;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::{millis_rounded_up, reported_max_ttl_lifetime};
@@ -29,6 +31,12 @@ const CODE_QUIET_RELEASE: u8 = b'q';
 ///
 /// NOTE: they must be in two slots, so that even a cluster of one shard rejects them.
 const FLOOR_KEYS: [&str; 2] = ["redlock:fence:floor", "redlock:fence:timer"];
+
+/// Returns the key of the marker in `database`. The number is part of the name, so that `SWAPDB`
+/// leaves the database without its marker.
+pub(super) fn marker_key(database: i64) -> String {
+    format!("redlock:fence:marker:{database}")
+}
 
 /// What a call does with the server's floor.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,11 +67,12 @@ pub(super) enum NoticeMode {
 }
 
 /// Returns the command that runs `requests`, in order. It leaves out the `floor` if no request
-/// needs it.
+/// needs it. With a `marker` and its key, nothing runs unless the node still has that marker.
 pub(super) fn encode_script_call(
     requests: &[PendingRequest],
     floor: FloorMode,
     notices: NoticeMode,
+    marker: Option<(&str, ExpectedMarker)>,
 ) -> Cmd {
     let count = requests.len();
     let requests = || requests.iter().map(|pending| &pending.request);
@@ -75,10 +84,12 @@ pub(super) fn encode_script_call(
     };
     let keys = || requests().flat_map(keys_of);
     let key_count: usize = keys().map(<[String]>::len).sum();
-    let mut command = start_evalsha_command(count, key_count + floor_keys.len());
+    let own_key_count = floor_keys.len() + usize::from(marker.is_some());
+    let mut command = start_evalsha_command(count, key_count + own_key_count);
     for key in keys().flatten() {
         command.write_arg(key.as_bytes());
     }
+    command.arg(marker.as_ref().map(|(key, _)| key));
     command.arg(floor_keys);
     let request_codes =
         encode_request_codes(requests().map(|request| RequestParams::of(request, notices)));
@@ -91,6 +102,28 @@ pub(super) fn encode_script_call(
         command.arg(request.claim().map(|claim| claim.value()));
         command.arg(token_of(request).map(FencingToken::get));
     }
+    if let Some((_, marker)) = marker {
+        command.write_arg(&marker.value);
+        command.arg(match marker.comparison {
+            Comparison::Value => "marker",
+            Comparison::Evictions => "evictions",
+            Comparison::Facts => "facts",
+        });
+    }
+    command
+}
+
+/// Returns the command that checks the marker at `key`.
+///
+/// It also names a key in another slot. A server with hash slots therefore rejects the check, just
+/// as it would reject a lock that carries the marker.
+pub(super) fn check_marker_command(key: &str, has_seen_marker: bool) -> Cmd {
+    let mut command = start_evalsha_command(1, 2);
+    command.arg(key).arg(PROBE_KEY);
+    command.write_arg(&[CODE_NEW_PARAMS]);
+    command.write_arg_fmt(FloorMode::Ignored);
+    command.write_arg_fmt(RequestParams::new("marker"));
+    command.arg(rand::random::<u64>()).arg(has_seen_marker);
     command
 }
 
@@ -119,8 +152,8 @@ pub(super) fn floor_probe_command() -> Cmd {
 
 fn start_evalsha_command(requests: usize, keys: usize) -> Cmd {
     let mut command = Cmd::with_capacity(
-        (requests + 1) * ESTIMATED_ARGUMENTS_PER_REQUEST,
-        (requests + 1) * ESTIMATED_BYTES_PER_REQUEST,
+        (requests + 2) * ESTIMATED_ARGUMENTS_PER_REQUEST,
+        (requests + 2) * ESTIMATED_BYTES_PER_REQUEST,
     );
     command.arg("EVALSHA").arg(SCRIPT.get_hash()).arg(keys);
     command
@@ -163,7 +196,10 @@ fn token_of(request: &Request) -> Option<FencingToken> {
         Request::Raise { token, .. }
         | Request::Extend { token, .. }
         | Request::Heal { token, .. } => Some(*token),
-        Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. } => None,
+        Request::Release { .. }
+        | Request::Inspect { .. }
+        | Request::Info { .. }
+        | Request::CheckMarker => None,
     }
 }
 
@@ -221,7 +257,10 @@ impl RequestParams {
                 params.ttl = *keep;
                 params.notify = *notify && notices == NoticeMode::Published;
             }
-            Request::Raise { .. } | Request::Inspect { .. } | Request::Info { .. } => {}
+            Request::Raise { .. }
+            | Request::Inspect { .. }
+            | Request::Info { .. }
+            | Request::CheckMarker => {}
         }
         params
     }
@@ -256,7 +295,7 @@ fn operation_name(request: &Request) -> &'static str {
         Request::Heal { .. } => "heal",
         Request::Release { keep, .. } if keep.is_zero() => "release",
         Request::Release { .. } => "shorten",
-        // `Info` only completes the match: it is sent as a command of its own, and never in a call.
-        Request::Inspect { .. } | Request::Info { .. } => "inspect",
+        // The last two only complete the match, because they have commands of their own.
+        Request::Inspect { .. } | Request::Info { .. } | Request::CheckMarker => "inspect",
     }
 }

@@ -15,6 +15,7 @@ pub(super) fn classify_call_error(error: &RedisError, is_cluster_routed: bool) -
     let failure = to_redacted_node_error(error, None, is_cluster_routed);
     match error.code() {
         Some("NOSCRIPT") => CallError::UnknownScript,
+        Some("STALEMARKER") => CallError::StaleMarker,
         _ if error.is_io_error()
             || is_response_truncated(error)
             || error.is_unrecoverable_error() =>

@@ -63,11 +63,19 @@
 --   remember   the ttl of a long counter
 --   notify     1 to publish a release
 --
+-- A call that expects a marker, described below, ends with two more arguments: the marker's value,
+-- and what to compare with it. No other call ends with one of these words:
+--
+--   marker     the marker on the node
+--   evictions  also the number of evicted keys
+--   facts      also the latest promotion
+--
 -- KEYS
 --
 -- Each request has its lock keys, which the functions below receive as KEYS[first] to KEYS[last].
 -- If the operation needs them, the counters follow, and then the waiting-writer keys (see `join`).
 -- So the counter of KEYS[i] is KEYS[i + count], and its waiting-writer key is KEYS[i + 2 * count].
+-- After the requests' keys comes the marker's, if the call expects one.
 -- Unless the floor mode is empty, the call's last two keys are the floor and its timer.
 --
 -- Full nodes
@@ -95,6 +103,41 @@ local CHANNEL_PREFIX = 'redlock:released:'
 -- them.
 local function is_next_token(proposal, stored)
   return #stored == #proposal and stored < proposal
+end
+
+-- The marker --------------------------------------------------------------------------------------
+
+-- The marker is a key that changes whenever the node may have lost keys, so that clients can keep
+-- the node from voting. Its value is a random number followed by the facts, which are lines of INFO
+-- that change with a restart, a promotion or an eviction:
+--
+--   8150243311 run_id:5f0c... master_replid2:9be1... evicted_keys:0
+--
+-- A marker is stale if it lacks a fact that the script can read now, and a flush deletes it.
+-- `check_marker` then writes a new one. "Why lost keys are safe" in proofs.md has the rules.
+
+-- Returns the line of INFO with this name, or nothing if there is none or INFO is not permitted. An
+-- id of zeros counts as none, because a server resets `master_replid2` without losing a key.
+local function info_line(section, name)
+  local info = try('INFO', section)
+  local start = type(info) == 'string' and info:find('\n' .. name .. ':', 1, true)
+  local line = start and info:match('%S+', start)
+  return line and not line:find(':00+$') and line
+end
+
+local function lacks_fact(marker, fact)
+  return fact and not marker:find(fact .. ' ', 1, true)
+end
+
+local comparison = ARGV[#ARGV]
+if comparison == 'marker' or comparison == 'evictions' or comparison == 'facts' then
+  local marker = ARGV[#ARGV - 1]
+  if try('GET', KEYS[#KEYS - (ARGV[2] == '' and 0 or 2)]) ~= marker
+    or comparison ~= 'marker' and lacks_fact(marker, info_line('stats', 'evicted_keys'))
+    or comparison == 'facts' and lacks_fact(marker, info_line('replication', 'master_replid2'))
+  then
+    return { err = 'STALEMARKER the node may have lost keys' }
+  end
 end
 
 -- The floor ---------------------------------------------------------------------------------------
@@ -499,7 +542,38 @@ local function rare_operations()
     return stored
   end
 
+  -- Replaces the marker if it is stale. Returns its value, its age, and the line of INFO with the
+  -- eviction policy, which is false if INFO is not permitted.
+  local function check_marker(first, _, _, nonce, has_seen_marker)
+    -- A marker's ttl starts at three years, which every server allows, so the ttl tells its age.
+    local MARKER_TTL, MAX_BACKDATING = 94608000000, 1e9
+    local key = KEYS[first]
+    local marker, left = holder(key), call('PTTL', key)
+    local age = MARKER_TTL - left
+    local run, evictions = info_line('server', 'run_id'), info_line('stats', 'evicted_keys')
+    local promotion = info_line('replication', 'master_replid2')
+    if type(marker) ~= 'string' or left < 0 or age < 0
+      or lacks_fact(marker, run) or lacks_fact(marker, promotion) or lacks_fact(marker, evictions)
+    then
+      -- A server that shows no sign of a loss has kept its keys since it started. Backdate its
+      -- marker, so that its first lock need not wait.
+      local uptime = has_seen_marker == '0' and evictions == 'evicted_keys:0' and not promotion
+        and not info_line('commandstats', 'cmdstat_flushall')
+        and not info_line('commandstats', 'cmdstat_flushdb')
+        and not info_line('commandstats', 'cmdstat_swapdb')
+        and info_line('server', 'uptime_in_seconds')
+      local seconds = uptime and uptime:match(':(%d+)') or 0
+      age = math.max(math.min(1000 * seconds, age, MAX_BACKDATING), 0)
+      marker = table.concat({ nonce, run or '', promotion or '', evictions or '', '' }, ' ')
+      -- Start with DEL, so that a full node accepts the SET that follows.
+      call('DEL', key)
+      call('SET', key, marker, 'PX', string.format('%.0f', MARKER_TTL - age))
+    end
+    return { marker, age, evictions and (info_line('memory', 'maxmemory_policy') or '') or false }
+  end
+
   return {
+    marker = check_marker,
     raise = raise,
     heal = heal,
     shorten = shorten,
@@ -687,7 +761,7 @@ local function operation(name)
     return release, 1, 1
   elseif name == 'extend' then
     return extend, 2, 2
-  elseif name == 'raise' or name == 'heal' then
+  elseif name == 'raise' or name == 'heal' or name == 'marker' then
     return rare_operations()[name], 2, 2
   elseif name == 'shorten' or name == 'max_ttl' then
     return rare_operations()[name], 1, 1

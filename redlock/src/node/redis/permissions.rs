@@ -13,7 +13,7 @@ use crate::node::connection::{Call, CallError};
 use crate::node::floor::LongCountersReason;
 
 /// A key that never exists, because no lock name has it as its counter.
-const PROBE_KEY: &str = "redlock:fence:";
+pub(super) const PROBE_KEY: &str = "redlock:fence:";
 
 /// The commands that a lock needs, with arguments that change nothing.
 const PROBE_COMMANDS: [(&str, &[&str]); 5] = [

@@ -7,7 +7,8 @@ use redis::Value;
 use super::errors::classify_operation_error;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::PendingRequest;
-use crate::node::{KeyState, NodeInfo, Reply, Request, Response, Role};
+use crate::node::marker::EvictionPolicy;
+use crate::node::{KeyState, Marker, NodeInfo, Reply, Request, Response, Role};
 use crate::protocol::fencing::FencingToken;
 
 /// The reply that the script omits from its response. It means that the request succeeded exactly
@@ -81,10 +82,37 @@ fn decode_reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
             Ok(Reply::Done)
         }
         (Request::Inspect { .. }, Value::Array(values)) => decode_key_states(values),
+        (Request::CheckMarker, value) => Ok(Reply::Marker(Box::new(decode_marker(value)?))),
         (Request::Info { .. }, value) => Ok(Reply::Info(
             decode_info_unless_forbidden(value)?.map(Box::new),
         )),
         (_, value) => Err(unexpected_response(value)),
+    }
+}
+
+/// Decodes the response to a call that only checks the marker.
+pub(super) fn decode_marker_check(response: &Value) -> Result<Marker, NodeError> {
+    match split_into_replies(response, 1).as_deref() {
+        Some([reply]) => decode_marker(reply),
+        _ => Err(unexpected_response(response)),
+    }
+}
+
+fn decode_marker(reply: &Value) -> Result<Marker, NodeError> {
+    match reply.as_sequence() {
+        Some([Value::BulkString(value), Value::Int(age), policy]) => Ok(Marker {
+            value: value.as_slice().into(),
+            age: decode_ttl(*age).unwrap_or_default(),
+            policy: match policy {
+                Value::Nil => EvictionPolicy::Unknown,
+                Value::BulkString(line) if line.ends_with(b":noeviction") => {
+                    EvictionPolicy::NoEviction
+                }
+                _ => EvictionPolicy::MayEvict,
+            },
+        }),
+        Some([error]) => Err(decode_operation_error(error)),
+        _ => Err(unexpected_response(reply)),
     }
 }
 

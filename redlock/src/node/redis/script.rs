@@ -7,13 +7,22 @@ use redis::{Arg, Cmd, Script};
 
 use crate::protocol::resource::MAX_TTL_KEY;
 
-/// The script with its comments and indentation removed, because a server accepts at most 16 kB
+/// The operators whose surrounding spaces are removed. NOTE: no string in the script may contain
+/// one of them.
+const SPACED_OPERATORS: [&str; 5] = [", ", " = ", " == ", " ~= ", " + "];
+
+/// The script without its comments and most of its spaces, because a server accepts at most 16 kB
 /// before the login. Line numbers are preserved.
 static MINIFIED_SOURCE: LazyLock<String> = LazyLock::new(|| {
+    let tighten = |code: String, operator: &&str| code.replace(operator, operator.trim());
+    SPACED_OPERATORS.iter().fold(without_comments(), tighten)
+});
+
+fn without_comments() -> String {
     let lines = include_str!("lock.lua").lines().map(str::trim_start);
     let code = lines.map(|line| if line.starts_with("--") { "" } else { line });
     code.collect::<Vec<_>>().join("\n")
-});
+}
 
 /// The script, with the hash it is called by.
 pub(super) static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(&MINIFIED_SOURCE));
@@ -62,5 +71,18 @@ mod tests {
     #[test]
     fn the_lock_script_fits_the_16_kib_limit_for_unauthenticated_requests() {
         assert!(script().len() < 16 * 1024, "{} bytes", script().len());
+    }
+
+    #[test]
+    fn minifying_the_lock_script_changes_none_of_its_strings() {
+        let source = without_comments();
+        let strings = |code| {
+            str::split(code, '\'')
+                .skip(1)
+                .step_by(2)
+                .collect::<Vec<_>>()
+        };
+        assert!(!source.contains('"'));
+        assert_eq!(strings(script()), strings(&source));
     }
 }

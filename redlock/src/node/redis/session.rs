@@ -22,10 +22,11 @@ use super::socket::ResetFlag;
 use super::{call, errors, permissions, reply, script, wrong_server};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{
-    Call, CallError, CallLimits, ConnectProgress, Notice, PendingRequest, Session,
+    Call, CallError, CallLimits, CallOptions, ConnectProgress, HandshakeOptions, Notice,
+    PendingRequest, Session, script_lost_error,
 };
 use crate::node::primary::Primary;
-use crate::node::{LongCountersReason, NodeInfo, Request, Response};
+use crate::node::{LongCountersReason, Marker, NodeInfo, Request, Response};
 
 /// The prefix of the channel on which the release of a key is published.
 const RELEASE_CHANNEL_PREFIX: &str = "redlock:released:";
@@ -55,6 +56,8 @@ pub(super) struct RedisSession {
     publishes: bool,
     missing_permission: Option<NodeError>,
     without_floor: Option<LongCountersReason>,
+    marker_key: String,
+    checked_marker: Option<Result<Marker, NodeError>>,
     primary: Option<Primary>,
     /// The task that owns the socket, and the one that follows the Sentinels or the shards.
     /// They end when the session is dropped.
@@ -114,6 +117,8 @@ impl RedisSession {
             },
             missing_permission: None,
             without_floor: None,
+            marker_key: call::marker_key(info.redis_settings().db()),
+            checked_marker: None,
             primary: None,
             tasks: driver,
             reset,
@@ -149,6 +154,8 @@ impl RedisSession {
             limits,
             missing_permission: None,
             without_floor: Some(LongCountersReason::Slots),
+            marker_key: call::marker_key(0),
+            checked_marker: None,
             primary: None,
             tasks,
             reset: ResetFlag::default(),
@@ -177,16 +184,7 @@ impl RedisSession {
         &self,
         command: Cmd,
     ) -> impl Future<Output = Result<Value, NodeError>> + Send + use<> {
-        (self.send)(command).map_err(|error| match error {
-            CallError::UnknownScript => NodeError::new(
-                Cause::Protocol,
-                "the server has not \
-                loaded the script",
-            ),
-            CallError::Rejected(error) | CallError::Silent(error) | CallError::Broken(error) => {
-                error
-            }
-        })
+        (self.send)(command).map_err(to_node_error)
     }
 
     /// Whether the connection leads to a whole cluster.
@@ -245,7 +243,7 @@ impl Session for RedisSession {
 
     async fn handshake(
         &mut self,
-        max_ttl: Option<Duration>,
+        options: HandshakeOptions,
     ) -> Result<Option<NodeInfo>, NodeError> {
         if self.is_cluster_routed {
             // On a cluster, only check the permissions. `SCRIPT LOAD` would need every shard to be
@@ -255,14 +253,14 @@ impl Session for RedisSession {
         }
         let (loaded, info) = match self.dialect {
             Dialect::KeysOnly => {
-                self.send_handshake(script::eval_load_command(), max_ttl)
+                self.send_handshake(script::eval_load_command(), options)
                     .await
             }
             Dialect::Resp3 | Dialect::Resp2 => {
-                match self.send_handshake(script::load_command(), max_ttl).await {
+                match self.send_handshake(script::load_command(), options).await {
                     (loaded, info) if is_lasting_rejection(&loaded) => {
                         let (evaluated, later_info) = self
-                            .send_handshake(script::eval_load_command(), max_ttl)
+                            .send_handshake(script::eval_load_command(), options)
                             .await;
                         if is_lasting_rejection(&evaluated) {
                             (loaded, info)
@@ -274,28 +272,24 @@ impl Session for RedisSession {
                 }
             }
         };
-        let failed = |error| match error {
-            CallError::UnknownScript => {
-                NodeError::new(Cause::Protocol, "the server rejected the lock script")
-            }
-            CallError::Rejected(error) | CallError::Silent(error) | CallError::Broken(error) => {
-                error
-            }
-        };
         // Check `INFO` before the result of loading the script. On a Sentinel the load fails, and
         // only `INFO` tells why.
-        let info = info.map_err(failed)?;
+        let info = info.map_err(to_node_error)?;
         if let Some(address) = &self.address {
             wrong_server::reject_sentinel(&info, address)?;
         }
         let info = reply::decode_info_unless_forbidden(&info)?;
-        match (loaded.map_err(failed), &self.address) {
+        match (loaded.map_err(to_node_error), &self.address) {
             (Ok(_), _) => Ok(info),
             (Err(error), Some(address)) if info.is_none() => {
                 Err(wrong_server::with_sentinel_advice(error, address))
             }
             (Err(error), _) => Err(error),
         }
+    }
+
+    fn checked_marker(&self) -> Option<Result<Marker, NodeError>> {
+        self.checked_marker.clone()
     }
 
     fn primary(&self) -> Option<Primary> {
@@ -320,7 +314,8 @@ impl Session for RedisSession {
         self.without_floor
     }
 
-    fn call(&mut self, requests: &[PendingRequest], time: Option<u64>) -> Call<Value> {
+    fn call(&mut self, requests: &[PendingRequest], options: CallOptions) -> Call<Value> {
+        let CallOptions { time, marker } = options;
         let floor = match self.without_floor {
             Some(_) => FloorMode::Ignored,
             None => time.map_or(FloorMode::Obeyed, FloorMode::Raised),
@@ -334,7 +329,11 @@ impl Session for RedisSession {
         };
         match requests.first().map(|pending| &pending.request) {
             Some(Request::Info { max_ttl }) => self.send_info_and_report_max_ttl(*max_ttl),
-            _ => (self.send)(call::encode_script_call(requests, floor, notices)),
+            Some(Request::CheckMarker) => self.send_marker_check(marker.is_some()),
+            _ => {
+                let marker = marker.map(|marker| (self.marker_key.as_str(), marker));
+                (self.send)(call::encode_script_call(requests, floor, notices, marker))
+            }
         }
     }
 
@@ -422,25 +421,46 @@ pub(super) fn is_lasting_rejection(response: &CallResult) -> bool {
     matches!(response, Err(CallError::Rejected(error)) if error.is_lasting())
 }
 
+/// Converts the error of a command that is not sent again.
+fn to_node_error(error: CallError) -> NodeError {
+    match error {
+        CallError::UnknownScript | CallError::StaleMarker => script_lost_error(),
+        CallError::Rejected(error) | CallError::Silent(error) | CallError::Broken(error) => error,
+    }
+}
+
 impl RedisSession {
-    /// Loads the script with `load`, sends `INFO`, and finds out what the user may do, all in one
-    /// round trip. Returns the responses to the first two.
+    /// Loads the script with `load`, sends `INFO`, checks the marker, and finds out what the user
+    /// may do, all in one round trip. Returns the responses to the first two.
     async fn send_handshake(
         &mut self,
         load: Cmd,
-        max_ttl: Option<Duration>,
+        options: HandshakeOptions,
     ) -> (CallResult, CallResult) {
         let loading = (self.send)(load);
-        let asking = self.send_info_and_report_max_ttl(max_ttl);
+        let asking = self.send_info_and_report_max_ttl(options.max_ttl);
+        let marker_check = options
+            .checks_marker
+            .then(|| self.send_marker_check(options.has_seen_marker));
+        let asking = join(asking, OptionFuture::from(marker_check));
         let checking = permissions::probe_required_commands(&*self.send);
         let trying = OptionFuture::from(self.probe_notices());
         let checking_floor = permissions::probe_floor_keys(&*self.send);
-        let (loaded, info, missing_permission, publishes, without_floor) =
+        let (loaded, (info, marker), missing_permission, publishes, without_floor) =
             join5(loading, asking, checking, trying, checking_floor).await;
         self.missing_permission = missing_permission;
         self.without_floor = without_floor;
+        self.checked_marker =
+            marker.map(|response| reply::decode_marker_check(&response.map_err(to_node_error)?));
         self.publishes = publishes == Some(true);
         (loaded, info)
+    }
+
+    fn send_marker_check(&self, has_seen_marker: bool) -> Call<Value> {
+        (self.send)(call::check_marker_command(
+            &self.marker_key,
+            has_seen_marker,
+        ))
     }
 
     /// Checks whether the user may subscribe and publish, using a channel that belongs to no lock.

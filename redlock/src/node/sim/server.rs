@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::counters::{CounterTtl, Counters};
+use super::marker::SimMarker;
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::{NodeInfo, Reply, Request};
@@ -42,6 +43,7 @@ pub(super) struct Server {
     name: String,
     pub(super) keys: BTreeMap<String, (String, Duration)>,
     pub(super) counters: Counters,
+    pub(super) marker: SimMarker,
     /// The longest `max_ttl` that a client has reported, and when that record expires.
     max_ttl: (Duration, Duration),
     clock: NodeClock,
@@ -71,6 +73,7 @@ pub(super) struct Caller {
     pub(super) clock: Clock,
     /// The client's time of day, if the request raises the high-water mark.
     pub(super) time: Option<u64>,
+    pub(super) has_seen_marker: bool,
 }
 
 /// Something that is notified when a node stops.
@@ -131,6 +134,7 @@ impl Server {
             name: name.to_owned(),
             keys: BTreeMap::new(),
             counters: Counters::default(),
+            marker: SimMarker::default(),
             max_ttl: (Duration::ZERO, Duration::ZERO),
             clock: NodeClock {
                 rate: 1.0,
@@ -154,10 +158,35 @@ impl Server {
         self.started = Some(self.clock.now());
         self.ahead_at_start = self.ahead;
         if !keep_data {
-            self.keys.clear();
-            self.counters = Counters::default();
-            self.max_ttl = (Duration::ZERO, Duration::ZERO);
+            self.flush();
         }
+        self.marker.note_start();
+    }
+
+    pub(super) fn flush(&mut self) {
+        self.keys.clear();
+        self.counters = Counters::default();
+        self.max_ttl = (Duration::ZERO, Duration::ZERO);
+        self.marker.note_flush();
+    }
+
+    pub(super) fn evict(&mut self, key: &str) {
+        if self.keys.remove(key).is_some() {
+            self.marker.note_eviction();
+        }
+    }
+
+    pub(super) fn now(&mut self) -> Duration {
+        self.clock.now()
+    }
+
+    /// Returns the seconds since the last start, by the node's wall clock.
+    pub(super) fn uptime(&mut self) -> i64 {
+        let now = self.clock.now();
+        let up = self.started.map_or(i64::MAX, |started| {
+            i64::try_from((now - started).as_secs()).unwrap_or(i64::MAX)
+        });
+        up.saturating_add(self.ahead - self.ahead_at_start)
     }
 
     pub(super) fn set_clock_rate(&mut self, rate: f64) {
@@ -244,14 +273,10 @@ impl Server {
 
     /// Returns the `INFO` that the node reports to a client with this `max_ttl` and clock.
     pub(super) fn info(&mut self, max_ttl: Option<Duration>, client: Clock) -> NodeInfo {
-        let now = self.clock.now();
-        let up = self.started.map_or(i64::MAX, |started| {
-            i64::try_from((now - started).as_secs()).unwrap_or(i64::MAX)
-        });
         NodeInfo {
             run_id: Some(format!("{}#{}", self.name, self.starts)),
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
-            uptime_seconds: Some(up.saturating_add(self.ahead - self.ahead_at_start)),
+            uptime_seconds: Some(self.uptime()),
             eviction: Some("noeviction".to_owned()),
             clock_ahead_ms: Some(1_000 * self.ahead),
             max_ttl: max_ttl.map(|max_ttl| self.record_max_ttl(max_ttl)),
@@ -293,6 +318,9 @@ impl Server {
             }
             Request::Info { max_ttl } => {
                 Reply::Info(Some(Box::new(self.info(*max_ttl, caller.clock))))
+            }
+            Request::CheckMarker => {
+                Reply::Marker(Box::new(self.check_marker(caller.has_seen_marker)))
             }
         })
     }

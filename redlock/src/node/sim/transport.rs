@@ -18,8 +18,12 @@ use super::network::SimNetwork;
 use super::server::{Caller, Server, StopListener, deliver_notices};
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
-use crate::node::connection::{Call, CallLimits, Notice, PendingRequest, Session, Transport};
-use crate::node::{NodeInfo, Reply, Request, Response};
+use crate::node::connection::{
+    Call, CallError, CallLimits, CallOptions, HandshakeOptions, Notice, PendingRequest, Session,
+    Transport,
+};
+use crate::node::marker::ExpectedMarker;
+use crate::node::{Marker, NodeInfo, Reply, Request, Response};
 use crate::rng::Rng;
 
 /// The network between one handle and its node.
@@ -41,7 +45,11 @@ type Event = Result<Notice, NodeError>;
 pub(super) struct SimSession {
     connection: Arc<SimConnection>,
     events: UnboundedReceiver<Event>,
+    checked_marker: Option<Marker>,
 }
+
+/// The response to a whole call.
+type CallResult = Result<Vec<Response>, CallError>;
 
 /// The shared state of one connection, including the calls and responses in transit.
 pub(super) struct SimConnection {
@@ -58,13 +66,14 @@ struct SentCall {
     id: u64,
     caller: Caller,
     requests: Vec<Request>,
+    marker: Option<ExpectedMarker>,
 }
 
 struct Traffic {
     /// Calls on their way to the node, in order.
     sent: VecDeque<SentCall>,
     /// Responses on their way back, and when they arrive.
-    responses: BTreeMap<u64, (Instant, Vec<Response>)>,
+    responses: BTreeMap<u64, (Instant, CallResult)>,
     last_id: u64,
     /// When the latest call and the latest response arrive. Later ones never arrive sooner, so
     /// nothing overtakes.
@@ -168,6 +177,7 @@ impl SimTransport {
         Ok(SimSession {
             connection,
             events: receiver,
+            checked_marker: None,
         })
     }
 }
@@ -177,14 +187,22 @@ impl Session for SimSession {
 
     async fn handshake(
         &mut self,
-        max_ttl: Option<Duration>,
+        options: HandshakeOptions,
     ) -> Result<Option<NodeInfo>, NodeError> {
         let transport = &self.connection.transport;
         let clock = transport.client_clock();
-        Ok(Some(transport.server.lock().info(max_ttl, clock)))
+        let mut server = transport.server.lock();
+        self.checked_marker = options
+            .checks_marker
+            .then(|| server.check_marker(options.has_seen_marker));
+        Ok(Some(server.info(options.max_ttl, clock)))
     }
 
-    fn call(&mut self, requests: &[PendingRequest], time: Option<u64>) -> Call<Vec<Response>> {
+    fn checked_marker(&self) -> Option<Result<Marker, NodeError>> {
+        self.checked_marker.clone().map(Ok)
+    }
+
+    fn call(&mut self, requests: &[PendingRequest], options: CallOptions) -> Call<Vec<Response>> {
         let is_release =
             |pending: &&PendingRequest| matches!(pending.request, Request::Release { .. });
         let retries = requests
@@ -201,7 +219,8 @@ impl Session for SimSession {
         let caller = Caller {
             handle: None,
             clock: self.connection.transport.client_clock(),
-            time,
+            time: options.time,
+            has_seen_marker: options.marker.is_some(),
         };
         let (id, arrives) = self.connection.send_call(
             caller,
@@ -209,6 +228,7 @@ impl Session for SimSession {
                 .iter()
                 .map(|pending| pending.request.clone())
                 .collect(),
+            options.marker,
         );
         let connection = Arc::clone(&self.connection);
         Box::pin(async move {
@@ -219,7 +239,7 @@ impl Session for SimSession {
                 return std::future::pending().await;
             };
             sleep_until(returns).await;
-            Ok(response)
+            response
         })
     }
 
@@ -276,7 +296,12 @@ impl Drop for SimSession {
 
 impl SimConnection {
     /// Sends a call towards the node. Returns its id and its arrival time.
-    fn send_call(&self, caller: Caller, requests: Vec<Request>) -> (u64, Instant) {
+    fn send_call(
+        &self,
+        caller: Caller,
+        requests: Vec<Request>,
+        marker: Option<ExpectedMarker>,
+    ) -> (u64, Instant) {
         let delay = self.transport.random_latency();
         let is_lost = self
             .transport
@@ -293,6 +318,7 @@ impl SimConnection {
                 id: departed.0,
                 caller,
                 requests,
+                marker,
             });
         }
         departed
@@ -304,6 +330,7 @@ impl SimConnection {
             id: next,
             caller,
             requests,
+            marker,
         }) = self.pop_call_up_to(id)
         {
             let mut server = self.transport.server.lock();
@@ -311,6 +338,12 @@ impl SimConnection {
                 // Drop the call and count it as lost. The node has stopped or restarted, so it no
                 // longer knows this connection.
                 server.counts.losses += 1;
+                continue;
+            }
+            let is_stale = marker.is_some_and(|marker| !server.marker.matches(&marker));
+            if is_stale && requests.iter().any(Request::needs_marker) {
+                drop(server);
+                self.respond(next, Err(CallError::StaleMarker));
                 continue;
             }
             let responses: Vec<_> = requests
@@ -327,7 +360,7 @@ impl SimConnection {
             server.counts.late_grants += late as u64;
             drop(server);
             deliver_notices(&self.transport.server);
-            self.respond(next, responses);
+            self.respond(next, Ok(responses));
         }
     }
 
@@ -341,7 +374,7 @@ impl SimConnection {
     }
 
     /// Sends the responses to call `id` back towards the client.
-    fn respond(&self, id: u64, responses: Vec<Response>) {
+    fn respond(&self, id: u64, responses: CallResult) {
         let delay = self.transport.random_latency();
         let is_lost = self
             .transport

@@ -47,9 +47,9 @@ async fn preflight_warns_of_eviction_denied_info_and_an_even_node_count() {
     // The time of the response is the error of the measurement.
     let difference = millis(info.clock_ahead_ms.unwrap().unsigned_abs());
     assert!(difference < SECOND.max(asked.elapsed()), "{info:?}");
-    assert_eq!(
-        preflight.nodes[1].ineligible, None,
-        "without INFO there is no quarantine"
+    assert!(
+        warnings.contains("may have lost keys"),
+        "without INFO, a missing marker may be a lost one: {warnings}"
     );
 }
 

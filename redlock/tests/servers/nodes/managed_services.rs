@@ -104,6 +104,7 @@ async fn locks_work_with_one_warning_on_a_server_that_denies_info_client_and_hel
     }
     let redlock = builder_for(std::slice::from_ref(&server))
         .restart_guard(RestartGuard::MaxTtl)
+        .ignore_lost_keys(true)
         .build()
         .unwrap();
     for order in 0..10 {
@@ -138,6 +139,8 @@ async fn restarts_of_a_service_without_a_run_id_are_noticed() {
         .nodes([&url])
         .ttl(SECOND)
         .max_ttl(SECOND)
+        // Otherwise the marker would reveal the restart too.
+        .ignore_lost_keys(true)
         .node_timeout(NODE_TIMEOUT);
     let redlock = builder.build().unwrap();
     assert!(redlock.ready(PATIENCE).await, "{:?}", redlock.node_status());

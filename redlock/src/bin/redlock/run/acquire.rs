@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use redlock::node::{hint_for_tests, holder_in_words, join_failures};
+use redlock::protocol::CONNECT_GRACE_PERIOD;
 use redlock::{Cause, Guard, Inspection, LockError, LockRequest, NodeFailure, Redlock};
 use serde_json::json;
 use tokio::time::sleep;
@@ -16,6 +17,7 @@ use crate::run::conflicts::{
     warn_if_writer_waits_for_outer_run,
 };
 use crate::run::target::LockTarget;
+use crate::status::UNAVAILABLE;
 
 /// After waiting this long for the lock, we print the reason, and then check it again at this
 /// interval.
@@ -43,23 +45,13 @@ pub(crate) async fn acquire_or_skip(
         if let Some(guard) = try_to_join_outer_readers(redlock, target, options, output).await {
             return Ok(Some(guard));
         }
-        let acquired = match options.wait {
-            _ if options.if_held == IfHeld::Skip => {
-                return acquire_unless_held(redlock, target, options, output).await;
-            }
-            None => with_min_hold(target.waiting_request(redlock), options).await,
-            Some(Wait::TryOnce) => {
-                with_min_hold(target.non_waiting_request(redlock), options).await
-            }
-            Some(Wait::For(wait)) => acquire_within(wait, redlock, target, options).await,
-            Some(Wait::Forever) => {
-                with_min_hold(target.waiting_request(redlock).wait(None), options).await
-            }
-        };
-        match acquired {
-            Ok(guard) => Ok(Some(guard)),
-            Err(error) => Err(error_with_held_names(redlock, target, error).await),
+        let started = Instant::now();
+        let acquired = acquire_as_asked(redlock, target, options, output).await;
+        let is_unavailable = matches!(&acquired, Err(error) if error.status == UNAVAILABLE);
+        if is_unavailable && wait_out_lost_keys(redlock, started.elapsed(), output).await {
+            return acquire_as_asked(redlock, target, options, output).await;
         }
+        acquired
     };
     warn_if_outer_run_holds_lock(redlock, target, output).await;
     let guard = tokio::select! {
@@ -73,6 +65,52 @@ pub(crate) async fn acquire_or_skip(
         guard.renew_fast();
     }
     Ok(guard)
+}
+
+/// Acquires the lock, waiting or skipping as `--wait` and `--if-held` say.
+async fn acquire_as_asked(
+    redlock: &Redlock,
+    target: &LockTarget<'_>,
+    options: &Run,
+    output: Output,
+) -> Result<Option<Guard>, FatalError> {
+    let acquired = match options.wait {
+        _ if options.if_held == IfHeld::Skip => {
+            return acquire_unless_held(redlock, target, options, output).await;
+        }
+        None => with_min_hold(target.waiting_request(redlock), options).await,
+        Some(Wait::TryOnce) => with_min_hold(target.non_waiting_request(redlock), options).await,
+        Some(Wait::For(wait)) => acquire_within(wait, redlock, target, options).await,
+        Some(Wait::Forever) => {
+            with_min_hold(target.waiting_request(redlock).wait(None), options).await
+        }
+    };
+    match acquired {
+        Ok(guard) => Ok(Some(guard)),
+        Err(error) => Err(error_with_held_names(redlock, target, error).await),
+    }
+}
+
+/// If a quorum needs a node that may have lost keys, waits for its restart guard, unless the run
+/// has already `waited` that long. Returns whether a quorum votes afterwards.
+///
+/// This guard starts when a client notices the loss, which may be hours after it. A lone nightly
+/// job with a short `--wait` would otherwise fail after each day with a flush.
+async fn wait_out_lost_keys(redlock: &Redlock, waited: Duration, output: Output) -> bool {
+    let failures = redlock.node_failures();
+    let is_due = failures.iter().any(NodeFailure::may_have_lost_keys)
+        && redlock
+            .restart_guard_length()
+            .is_some_and(|length| waited < length);
+    let votes = redlock.votes();
+    let Some(left) = votes.quorum_in().filter(|_| is_due && !votes.has_quorum()) else {
+        return false;
+    };
+    output.warn(&format!(
+        "a node may have lost keys, so this run waits {} for the restart guard, despite --wait",
+        output::format_seconds(left)
+    ));
+    redlock.ready(left + CONNECT_GRACE_PERIOD).await
 }
 
 /// If an outer run holds the same shared lock, tries to take it without waiting, and warns if a
@@ -300,10 +338,13 @@ async fn acquire_unless_held(
                 is_lasting: true, ..
             } => return Err(error.into()),
             // Retry while no quorum is available, because nodes that have just started will vote
-            // soon. Without `--wait`, wait for such nodes even past the limit.
+            // soon. Without `--wait`, wait for such nodes even past the limit, but not for one that
+            // has lost keys, because it may keep losing them.
             LockError::Unavailable { .. } if started.elapsed() < limit => {}
-            LockError::Unavailable { .. }
-                if options.wait.is_none() && error.retry_after().is_some() => {}
+            LockError::Unavailable { nodes, .. }
+                if options.wait.is_none()
+                    && error.retry_after().is_some()
+                    && !nodes.iter().any(NodeFailure::may_have_lost_keys) => {}
             _ => return Err(error_with_held_names(redlock, target, error).await),
         }
         sleep(Duration::from_millis(rand::random_range(10..50))).await;

@@ -11,7 +11,7 @@ use crate::failpoint::planted;
 use crate::node::Request;
 use crate::node::connection::calls::InFlightCall;
 use crate::node::connection::lanes::Lane;
-use crate::node::connection::{CallError, PendingRequest, Session};
+use crate::node::connection::{CallError, CallOptions, PendingRequest, Session};
 
 /// How long a call to a cluster may take, unless the node timeout is longer. Without this timeout,
 /// the calls to a hung shard would fill the backlog that all shards share.
@@ -89,7 +89,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
                 .filter_map(|pending| self.filter_sendable(pending))
                 .collect();
             if !requests.is_empty() {
-                let call = self.session.call(&requests, None);
+                let call = self.session.call(&requests, CallOptions::default());
                 self.in_flight.add(requests, Some(lane), call);
                 break;
             }

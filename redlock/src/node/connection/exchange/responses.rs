@@ -10,7 +10,7 @@ use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::connection::calls::InFlightCall;
 use crate::node::connection::{CallError, PendingRequest, Session};
-use crate::node::{Reply, Request, Role};
+use crate::node::{Marker, Reply, Request, Role};
 
 /// The minimum time between two checks of the floor's keys that are triggered by the rejection of a
 /// single request. A check holds up the connection, and the forbidden key is usually the request's
@@ -57,6 +57,10 @@ impl<S: Session + 'static> Exchange<'_, S> {
                 self.replay.queue_after_reload(call.requests);
                 return Ok(());
             }
+            Err(CallError::StaleMarker) => {
+                self.retry_with_new_marker(call.requests);
+                return Ok(());
+            }
             Err(CallError::Broken(error)) => {
                 self.in_flight.put_back(call);
                 return Err(error);
@@ -84,6 +88,23 @@ impl<S: Session + 'static> Exchange<'_, S> {
             result = handled.and(result);
         }
         result
+    }
+
+    /// Sends `requests` again after a handshake, which checks the marker. Heals fail instead, and
+    /// wait for the next renewal. They are allowed during the restart guard, so on a node that
+    /// keeps evicting they would hold up the renewals again and again.
+    fn retry_with_new_marker(&mut self, mut requests: Vec<PendingRequest>) {
+        let is_heal = |pending: &mut PendingRequest| {
+            matches!(pending.request, Request::Heal { .. }) && pending.request.needs_marker()
+        };
+        for mut heal in requests.extract_if(.., is_heal) {
+            heal.respond(Err(NodeError::unsent(
+                Cause::NotReady,
+                "the node has lost keys",
+            )));
+        }
+        self.state.known.lock().handshake_at = Some(Instant::now());
+        self.replay.queue_after_reload(requests);
     }
 
     /// Whether the server may have rejected a request because of other keys in its call: another
@@ -124,6 +145,9 @@ impl<S: Session + 'static> Exchange<'_, S> {
     /// Handles the failure of one request. The connection only ends if the server is a replica,
     /// because a new connection may lead to the new primary.
     fn handle_error(&mut self, pending: PendingRequest, error: NodeError) -> Result<(), NodeError> {
+        if matches!(pending.request, Request::CheckMarker) {
+            self.record_marker(Err(error.clone()));
+        }
         let release = pending
             .fail_and_keep_if_release(&error)
             .filter(|_| !error.is_lasting());
@@ -174,6 +198,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
                         .is_subscribed_to_exactly(keys),
                 );
             }
+            Reply::Marker(marker) => self.record_marker(Ok(Marker::clone(marker))),
             Reply::Info(info) => {
                 self.state.record_info(info.as_deref());
                 // End the connection if the server is a replica, because after a failover a new
@@ -189,5 +214,10 @@ impl<S: Session + 'static> Exchange<'_, S> {
         }
         pending.respond(Ok(reply));
         result
+    }
+
+    fn record_marker(&mut self, checked: Result<Marker, NodeError>) {
+        self.state.known.lock().eligibility.record_marker(checked);
+        self.reschedule_info();
     }
 }

@@ -53,7 +53,10 @@ impl<S: Session + 'static> Exchange<'_, S> {
 fn needs_primary_confirmation(pending: &PendingRequest) -> bool {
     !matches!(
         pending.request,
-        Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. }
+        Request::Release { .. }
+            | Request::Inspect { .. }
+            | Request::Info { .. }
+            | Request::CheckMarker
     )
 }
 

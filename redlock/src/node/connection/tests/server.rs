@@ -13,7 +13,8 @@ use crate::clock::Clock;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::transport::CallLimits;
 use crate::node::connection::{
-    Call, CallError, Connection, Notice, PendingRequest, Session, Transport,
+    Call, CallError, CallOptions, Connection, HandshakeOptions, Notice, PendingRequest, Session,
+    Transport,
 };
 use crate::node::primary::Primary;
 use crate::node::{NodeInfo, Reply, Request, Response};
@@ -289,7 +290,7 @@ async fn or_never(outcome: Option<Outcome>) -> Outcome {
 impl Session for Link {
     type RawResponse = Vec<Response>;
 
-    async fn handshake(&mut self, _: Option<Duration>) -> Result<Option<NodeInfo>, NodeError> {
+    async fn handshake(&mut self, _: HandshakeOptions) -> Result<Option<NodeInfo>, NodeError> {
         let delay = (self.server.lock().delay)();
         sleep(delay).await;
         let frozen_until = self.server.lock().frozen_until;
@@ -308,7 +309,7 @@ impl Session for Link {
         self.server.lock().primary.clone()
     }
 
-    fn call(&mut self, requests: &[PendingRequest], _time: Option<u64>) -> Call<Self::RawResponse> {
+    fn call(&mut self, requests: &[PendingRequest], _: CallOptions) -> Call<Self::RawResponse> {
         let requests: Vec<_> = requests.iter().map(|it| it.request.clone()).collect();
         let mut server = self.server.lock();
         let (fate, kind) = ((server.fate)(), server.kind);

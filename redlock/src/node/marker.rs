@@ -1,0 +1,152 @@
+//! The marker, a key that changes whenever a node may have lost keys. A change starts the restart
+//! guard.
+//!
+//! The script owns the marker (see `lock.lua`). The client only has it checked, remembers its
+//! value, and sends that value with every request that can set a lock key. proofs.md has the rules,
+//! under "Why lost keys are safe".
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::clock::Moment;
+use crate::error::{FailureKind, NodeError};
+use crate::failpoint::planted;
+
+/// How often a busy connection has the script compare all facts, which costs the server about as
+/// much as a lock does. A client that sends less often, such as a waiting one, compares them in
+/// every call.
+const FACT_COMPARISON_INTERVAL: Duration = Duration::from_millis(1);
+
+const FORBIDDEN_KEY_WARNING: &str = "the key redlock:fence:marker:… is not permitted, so a flush, \
+    an eviction or a failover can give a lock two holders; allow `~redlock:*`";
+const SLOTS_WARNING: &str = "the node has hash slots, so the client cannot detect lost keys, and a \
+    flush, an eviction or a failover can give a lock two holders";
+const NO_FACTS_WARNING: &str = "INFO is not permitted in scripts, so an eviction or a failover can \
+    give a lock two holders";
+
+/// A node's marker, as a check has found or written it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Marker {
+    pub(crate) value: Arc<[u8]>,
+    /// How long the node has certainly kept all its keys.
+    pub(crate) age: Duration,
+    pub(crate) policy: EvictionPolicy,
+}
+
+/// What the script knows about a node's `maxmemory-policy`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EvictionPolicy {
+    NoEviction,
+    MayEvict,
+    /// The script may not run `INFO`, so it cannot read any facts.
+    Unknown,
+}
+
+/// The marker that a call expects. If the node has another one, the call does not run.
+pub(crate) struct ExpectedMarker {
+    pub(crate) value: Arc<[u8]>,
+    pub(crate) comparison: Comparison,
+}
+
+/// What the script compares with the expected marker.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Comparison {
+    /// The marker on the node.
+    Value,
+    /// Also the number of evicted keys.
+    Evictions,
+    /// Also every other fact that can change while a connection stays open.
+    Facts,
+}
+
+/// What a client knows about one node's marker. It outlives the node's connections.
+#[derive(Default)]
+pub(crate) struct MarkerState {
+    /// The result of the last check that succeeded.
+    known: Option<Marker>,
+    /// Why the latest check failed. The node does not vote until a check succeeds.
+    failure: Option<NodeError>,
+    /// The warning for a node that rejects the marker's key, and so votes without a marker.
+    unusable: Option<&'static str>,
+    facts_compared_at: Option<Moment>,
+}
+
+impl MarkerState {
+    /// Records the result of a check. If the marker is new to this client, returns the age that the
+    /// restart guard may count.
+    pub(crate) fn record(&mut self, checked: Result<Marker, NodeError>) -> Option<Duration> {
+        let marker = match checked {
+            Ok(marker) => marker,
+            Err(error) => {
+                self.record_failure(error);
+                return None;
+            }
+        };
+        // Trust only the age of the first marker. A later one may be old because it comes from
+        // another server, or from a backup.
+        let age = match &self.known {
+            None => Some(marker.age),
+            Some(known) if known.value != marker.value => Some(Duration::ZERO),
+            Some(_) => None,
+        };
+        *self = Self {
+            known: Some(marker),
+            ..Self::default()
+        };
+        age
+    }
+
+    fn record_failure(&mut self, error: NodeError) {
+        let warning = match error.kind() {
+            FailureKind::ForbiddenKey => FORBIDDEN_KEY_WARNING,
+            FailureKind::WrongSlots => SLOTS_WARNING,
+            _ => {
+                self.failure = Some(error.into_unsent());
+                return;
+            }
+        };
+        *self = Self {
+            unusable: Some(warning),
+            ..Self::default()
+        };
+    }
+
+    /// Whether the client has seen a marker on this node, and relies on it.
+    pub(crate) fn is_known(&self) -> bool {
+        self.known.is_some()
+    }
+
+    pub(crate) fn failure(&self) -> Option<&NodeError> {
+        self.failure.as_ref()
+    }
+
+    /// Returns the marker for a call that is sent `now`.
+    pub(crate) fn expect_at(&mut self, now: Moment) -> Option<ExpectedMarker> {
+        let known = self.known.as_ref();
+        let known = known.filter(|_| !planted("marker-not-carried"))?;
+        let is_due = self
+            .facts_compared_at
+            .is_none_or(|at| now.since(at) >= FACT_COMPARISON_INTERVAL);
+        let comparison = match known.policy {
+            EvictionPolicy::Unknown => Comparison::Value,
+            _ if is_due => Comparison::Facts,
+            EvictionPolicy::MayEvict => Comparison::Evictions,
+            EvictionPolicy::NoEviction => Comparison::Value,
+        };
+        if is_due {
+            self.facts_compared_at = Some(now);
+        }
+        Some(ExpectedMarker {
+            value: Arc::clone(&known.value),
+            comparison,
+        })
+    }
+
+    /// Returns a warning if the marker cannot reveal every loss of keys on this node.
+    pub(crate) fn warning(&self) -> Option<&'static str> {
+        match &self.known {
+            Some(known) if known.policy == EvictionPolicy::Unknown => Some(NO_FACTS_WARNING),
+            _ => self.unusable,
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! The marker of a simulated node, under the rules of `lock.lua`.
+
+use std::time::Duration;
+
+use super::server::Server;
+use crate::node::marker::{Comparison, EvictionPolicy, ExpectedMarker, Marker};
+
+/// A node's marker, and what the node remembers of its losses.
+#[derive(Default)]
+pub(super) struct SimMarker {
+    stored: Option<StoredMarker>,
+    /// How many markers have been written, which gives each a value of its own.
+    written: u64,
+    /// Whether the node has been flushed or has evicted a key since it started.
+    has_lost_keys: bool,
+    evictions: u64,
+}
+
+struct StoredMarker {
+    marker: Marker,
+    /// The node's time at which the marker had its `age`.
+    written_at: Duration,
+    starts: u64,
+    evictions: u64,
+}
+
+impl SimMarker {
+    pub(super) fn note_start(&mut self) {
+        self.has_lost_keys = false;
+    }
+
+    pub(super) fn note_flush(&mut self) {
+        self.stored = None;
+        self.has_lost_keys = true;
+    }
+
+    pub(super) fn note_eviction(&mut self) {
+        self.evictions += 1;
+        self.has_lost_keys = true;
+    }
+
+    /// Whether a call that expects this marker may run.
+    pub(super) fn matches(&self, expected: &ExpectedMarker) -> bool {
+        self.stored.as_ref().is_some_and(|stored| {
+            let has_evicted = stored.evictions != self.evictions;
+            stored.marker.value == expected.value
+                && (expected.comparison == Comparison::Value || !has_evicted)
+        })
+    }
+}
+
+impl Server {
+    /// Returns the marker, after replacing it if it is stale.
+    pub(super) fn check_marker(&mut self, has_seen_marker: bool) -> Marker {
+        let now = self.now();
+        let mut age = Duration::from_secs(u64::try_from(self.uptime()).unwrap_or_default());
+        let state = &mut self.marker;
+        if let Some(stored) = &state.stored {
+            let stored_age = stored.marker.age.saturating_add(now - stored.written_at);
+            if stored.starts == self.starts && stored.evictions == state.evictions {
+                return Marker {
+                    age: stored_age,
+                    ..stored.marker.clone()
+                };
+            }
+            age = age.min(stored_age);
+        }
+        if has_seen_marker || state.has_lost_keys {
+            age = Duration::ZERO;
+        }
+        state.written += 1;
+        let marker = Marker {
+            value: state.written.to_be_bytes().into(),
+            age,
+            // A test may evict a key at any time.
+            policy: EvictionPolicy::MayEvict,
+        };
+        state.stored = Some(StoredMarker {
+            marker: marker.clone(),
+            written_at: now,
+            starts: self.starts,
+            evictions: state.evictions,
+        });
+        marker
+    }
+}

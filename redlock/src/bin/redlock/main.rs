@@ -25,8 +25,8 @@ mod watch;
 use std::io::Write as _;
 use std::process::ExitCode;
 
+use clap::CommandFactory as _;
 use clap::error::{ContextKind, ErrorKind};
-use clap::{CommandFactory as _, Parser as _};
 use clap_complete::Shell;
 
 use crate::options::{Cli, Command};
@@ -46,16 +46,18 @@ fn main() -> ExitCode {
         let served = build_runtime().and_then(|runtime| runtime.block_on(watchdog::serve(input)));
         return ExitCode::from(served.map_or(SYSTEM_ERROR, |()| OK));
     }
-    let mut cli = match Cli::try_parse() {
+    let mut cli = match usage::parse(&args) {
         Ok(cli) => cli,
-        Err(error) => return report_parse_error(&usage::with_separator_hint(error, &args)),
+        Err(error) => return report_parse_error(&error),
     };
     let output = Output::new(
         cli.command
             .node_options_mut()
             .is_some_and(|nodes| nodes.json),
     );
-    report_result(run_subcommand(&mut cli.command, output), output)
+    let result = usage::reject_split_values(&cli.command, &args)
+        .and_then(|()| run_subcommand(&mut cli.command, output));
+    report_result(result, output)
 }
 
 fn report_result(result: Result<u8, FatalError>, output: Output) -> ExitCode {

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
+use redlock::RestartGuard;
 use redlock::protocol::DEFAULT_TTL;
-use redlock::{RedisNode, RestartGuard};
 
 pub(crate) use self::values::{
     Wait, format_excessive_time, format_flag_time, parse_restart_guard, parse_time,
@@ -42,6 +42,18 @@ pub(crate) enum Command {
 }
 
 impl Command {
+    /// Returns the lock names that were given without a flag.
+    pub(crate) fn positional_names(&self) -> &[String] {
+        match self {
+            Self::Run(run) => &run.names,
+            Self::Inspect(Inspect { resource, .. })
+            | Self::Watch(Watch { resource, .. })
+            | Self::Release(Release { resource, .. }) => std::slice::from_ref(resource),
+            Self::List(list) => list.prefix.as_slice(),
+            Self::Preflight(_) | Self::Completions { .. } => &[],
+        }
+    }
+
     /// Returns the node options, if the subcommand connects to nodes.
     pub(crate) fn node_options_mut(&mut self) -> Option<&mut NodeOptions> {
         match self {
@@ -151,16 +163,6 @@ impl Run {
             .chain(&self.resources)
             .map(String::as_str)
             .collect()
-    }
-
-    /// Returns a warning if a lock name is probably a further URL that was meant for `--nodes`.
-    pub(crate) fn stray_url_warning(&self) -> Option<String> {
-        let is_url = |name: &String| RedisNode::open(name).is_ok();
-        (!self.nodes.nodes.is_empty() && self.names.iter().any(is_url)).then(|| {
-            "a node URL is being locked as a name, and not used as a node; separate the URLs of \
-             --nodes with commas, or pass such a name with --resource"
-                .to_owned()
-        })
     }
 
     /// Returns the lease's ttl. As in the library, `--ttl` is raised to cover `--at-least`, but not

@@ -85,7 +85,6 @@ fn build_manager(options: &Run, output: Output) -> Result<Redlock, FatalError> {
     let grace = JobTiming::of(options).grace_too_long_warning(options.nodes.max_ttl_or_default());
     let warnings = [
         urls.even_count_warning(),
-        options.stray_url_warning(),
         options.grace.and(grace),
         late_host_rerun_warning(options),
     ];

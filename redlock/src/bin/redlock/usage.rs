@@ -1,19 +1,131 @@
-//! Adds hints for common mistakes in a command line.
+//! Rejects or explains common mistakes in a command line.
 
 use std::ffi::{OsStr, OsString};
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use clap::{Arg, ArgAction, CommandFactory as _};
+use clap::{Arg, ArgAction, CommandFactory as _, Parser as _};
 
-use crate::options::Cli;
-use crate::output::{NO_SHELL_HINT, Output};
+use crate::options::{Cli, Command};
+use crate::output::{FatalError, NO_SHELL_HINT, Output};
 
 const SEPARATOR_HINT: &str = "put `--` before the program: `redlock run NAME -- PROGRAM ARGS`";
+
+/// Parses `args`, the arguments of this process.
+pub(crate) fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
+    let words = own_words(args);
+    let invalid = |message: String| clap::Error::raw(ErrorKind::InvalidValue, message + "\n");
+    if let Some(flag) = long_flag_with_one_dash(&words) {
+        return Err(invalid(format!(
+            "`-{flag}` needs two dashes: write `--{flag}`"
+        )));
+    }
+    let asks_for_help = words.first().is_some_and(|word| word == "help")
+        || words.iter().any(|word| word == "-h" || word == "--help");
+    Cli::try_parse().map_err(|error| match error.kind() {
+        // clap reads a word like `-sh` as several short flags, and the help exits with 0.
+        ErrorKind::DisplayHelp if !asks_for_help => invalid(
+            "an argument with one dash contains `h`, so nothing was run; for help, pass `--help`"
+                .to_owned(),
+        ),
+        _ => with_separator_hint(error, args),
+    })
+}
+
+/// Returns the arguments before `--`. The later ones belong to the user's command.
+fn own_words(args: &[OsString]) -> Vec<String> {
+    let own = args.iter().take_while(|arg| *arg != "--");
+    own.map(|arg| arg.to_string_lossy().into_owned()).collect()
+}
+
+/// Returns the options of the subcommand that `words` start with.
+fn options_of_subcommand(words: &[String]) -> Vec<Arg> {
+    let cli = Cli::command();
+    let subcommand = words.first().and_then(|name| cli.find_subcommand(name));
+    let options = subcommand
+        .into_iter()
+        .flat_map(clap::Command::get_arguments);
+    options.cloned().collect()
+}
+
+fn has_value_name(option: &Arg, name: &str) -> bool {
+    option
+        .get_value_names()
+        .is_some_and(|names| names == [name])
+}
+
+/// Returns a long flag that was written with one dash. clap would read `-restart-guard off` as
+/// `-r estart-guard` and another lock name.
+fn long_flag_with_one_dash(words: &[String]) -> Option<&str> {
+    let options = options_of_subcommand(words);
+    let mut flags = words
+        .iter()
+        .filter_map(|word| word.strip_prefix('-')?.split('=').next());
+    flags.find(|flag| options.iter().any(|option| option.get_long() == Some(flag)))
+}
+
+/// Fails if a lock name is probably the rest of an option's value, which a space has split off.
+pub(crate) fn reject_split_values(command: &Command, args: &[OsString]) -> Result<(), FatalError> {
+    let words = own_words(args);
+    let has_nodes_flag = words
+        .iter()
+        .any(|word| word.split('=').next() == Some("--nodes"));
+    // Do not show the name, because it may have a password.
+    if has_nodes_flag
+        && command
+            .positional_names()
+            .iter()
+            .any(|name| is_node_url(name))
+    {
+        return Err(FatalError::usage(
+            "a node URL stands where a lock name belongs; separate the URLs of --nodes with commas \
+             and no spaces. If the URL really is a name, pass the nodes in REDLOCK_NODES",
+        ));
+    }
+    match command {
+        // A run needs a name, so its only one cannot be part of a time.
+        Command::Run(run) if run.resources().len() > 1 => reject_split_time(&words),
+        _ => Ok(()),
+    }
+}
+
+/// Whether `name` has a node's scheme. The rest need not be valid, as with a password that lacks
+/// its percent-encoding.
+fn is_node_url(name: &str) -> bool {
+    let is_scheme = |scheme: &str| {
+        ["redis", "valkey", "unix"]
+            .iter()
+            .any(|own| scheme.contains(own))
+    };
+    name.split_once("://")
+        .is_some_and(|(scheme, _)| is_scheme(&scheme.to_lowercase()))
+}
+
+/// Fails if the word after a time continues it, as in `--at-least 1 h` or `--wait 1m 30s`.
+fn reject_split_time(words: &[String]) -> Result<(), FatalError> {
+    let mut options = options_of_subcommand(words);
+    options.retain(|option| has_value_name(option, "TIME") || has_value_name(option, "GUARD"));
+    let parts: Vec<_> = words.iter().flat_map(|word| word.splitn(2, '=')).collect();
+    for window in parts.windows(3) {
+        let [flag, time, name] = window else { continue };
+        let is_time_flag = options
+            .iter()
+            .any(|option| option.get_long() == flag.strip_prefix("--"));
+        if is_time_flag
+            && humantime::parse_duration(&format!("{time} {name}").to_lowercase()).is_ok()
+        {
+            return Err(FatalError::usage(format!(
+                "{flag}: a time has no spaces, so `{name}` would be a lock name; write \
+                 `{time}{name}`. If `{name}` really is a name, put it before the options"
+            )));
+        }
+    }
+    Ok(())
+}
 
 /// Adds a hint to the `error` that clap returned for `args`, the arguments of this process. If the
 /// user forgets the `--`, clap mistakes the program for a lock name, and the program's options for
 /// ours.
-pub(crate) fn with_separator_hint(mut error: clap::Error, args: &[OsString]) -> clap::Error {
+fn with_separator_hint(mut error: clap::Error, args: &[OsString]) -> clap::Error {
     if args.first().is_none_or(|arg| arg != "run") {
         return error;
     }
@@ -75,11 +187,7 @@ pub(crate) fn warn_of_months(output: Output) {
     let Some((name, values)) = matches.subcommand() else {
         return;
     };
-    let is_time = |option: &&Arg| {
-        option
-            .get_value_names()
-            .is_some_and(|names| names == ["TIME"])
-    };
+    let is_time = |option: &&Arg| has_value_name(option, "TIME");
     let options = cli
         .find_subcommand(name)
         .into_iter()

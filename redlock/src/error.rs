@@ -26,13 +26,14 @@ pub enum LockError {
         if *has_several_names { "one of " } else { "" },
         if *is_tie {
             tie_message(*retry_after)
+        } else if *may_be_data {
+            data_message(*retry_after, *never_expires)
         } else if *may_be_waiting_writer {
             writer_message(&describe_holder(holder.as_deref(), false, false), *retry_after)
         } else {
             held_message(
                 &describe_holder(holder.as_deref(), *is_shared, *is_own),
                 *retry_after,
-                *never_expires,
                 *too_many_readers,
             )
         }
@@ -49,11 +50,14 @@ pub enum LockError {
         /// The lock's [owner](crate::Builder::owner), or its raw value if another kind of client
         /// set it. This is `None` if no client is known to hold a quorum of nodes, for example
         /// because several are asking at the same moment. For a reader, it can also be a writer
-        /// that is waiting for the lock.
+        /// that is waiting for the lock. It is `an unknown client` if the key `may_be_data`.
         holder: Option<String>,
-        /// Whether keys that never expire make a quorum impossible. Such a key is not a lease and
-        /// may be application data, so the error message does not show its value.
+        /// Whether keys that never expire make a quorum impossible.
         never_expires: bool,
+        /// Whether the key may be application data rather than a lock, because it never expires,
+        /// or outlives `max_ttl` and was not set by this crate. The error does not show
+        /// its value.
+        may_be_data: bool,
         /// Whether a reader was rejected because 256 processes already hold the shared lock.
         too_many_readers: bool,
         /// Whether `resource` has several names, of which some may be free.
@@ -374,27 +378,32 @@ fn describe_holder(holder: Option<&str>, is_shared: bool, is_own: bool) -> Strin
     }
 }
 
-fn held_message(
-    holder: &str,
-    retry_after: Duration,
-    never_expires: bool,
-    too_many_readers: bool,
-) -> String {
+fn held_message(holder: &str, retry_after: Duration, too_many_readers: bool) -> String {
     if too_many_readers {
         return format!(
             "is held by {MAX_READERS} reading processes, which is the limit for one name; \
              another process has to wait until one of them is done"
         );
     }
-    if never_expires {
-        return "has a key that never expires. If the key is the lock of another library, wait for \
-            its release, because locking a different key would not exclude its holder. If the key \
-            is data, set `Builder::key_prefix` to keep locks apart from your data"
-            .to_owned();
-    }
     format!(
         "is held by {holder}; its lease runs another {} unless renewed",
         format_duration(retry_after)
+    )
+}
+
+fn data_message(retry_after: Duration, never_expires: bool) -> String {
+    let expiry = if never_expires {
+        "never expires".to_owned()
+    } else {
+        format!(
+            "this crate has not set, and that lasts another {}",
+            format_duration(retry_after)
+        )
+    };
+    format!(
+        "has a key that {expiry}. If the key is the lock of another library, wait for its release, \
+         because locking a different key would not exclude its holder. If the key is data, set \
+         `Builder::key_prefix` to keep locks apart from your data"
     )
 }
 

@@ -51,8 +51,6 @@ const NODE_STATUS_POLL_INTERVAL: Duration = Duration::from_millis(1);
 #[derive(Clone)]
 pub struct Redlock {
     shared: Arc<Shared>,
-    /// The configured `max_ttl`. It is kept here because an observer's limits store zero instead.
-    max_ttl: Duration,
     /// The `max_hold` of requests that do not set their own.
     max_hold: Option<Duration>,
 }

@@ -19,7 +19,7 @@ use crate::error::{Cause, NodeError, NodeFailure};
 use crate::failpoint::planted;
 use crate::node::{Recipient, Reply, Response};
 use crate::protocol::fencing::FencingToken;
-use crate::protocol::lock_value::holder_id;
+use crate::protocol::lock_value::{holder_id, may_be_data};
 use crate::protocol::quorum::{Tally, VoteOutcome, quorum};
 
 /// The point up to which a caller waits for a round.
@@ -282,6 +282,15 @@ impl RoundSnapshot {
     pub(crate) fn is_blocked_by_non_expiring_keys(&self) -> bool {
         let nodes = self.responses.len();
         self.non_expiring_key_count() > nodes - quorum(nodes)
+    }
+
+    /// Whether keys that may be application data are enough by themselves to rule out a quorum.
+    pub(crate) fn is_blocked_by_data(&self, max_ttl: Duration) -> bool {
+        let nodes = self.responses.len();
+        let data = self
+            .holders()
+            .filter(|(value, left)| may_be_data(value, *left, max_ttl));
+        data.count() > nodes - quorum(nodes)
     }
 
     /// Whether there are keys that never expire, but too few to prevent a quorum by themselves.

@@ -296,24 +296,15 @@ impl Builder {
             .ignoring_lost_keys(self.ignores_lost_keys)
             .with_node_count(nodes.len());
         nodes.iter().for_each(|node| node.join(&peers));
+        let mut nodes = Nodes::new(nodes, limits, clock, rng);
         // Limit leases to the `max_ttl` that this client reports to the nodes. A restarted node is
         // kept from voting only for about the reported time, so a longer lease would be unsafe. An
         // observer reports zero, and so can take no locks.
-        let limits = Limits {
-            max_ttl: peers.max_ttl(),
-            ..limits
-        };
+        nodes.limits.max_ttl = peers.max_ttl();
         crate::metrics::describe();
-        let shared = Shared::new(
-            Nodes::new(nodes, limits, clock, rng),
-            peers,
-            self.key_prefix,
-            owner,
-            wait,
-        );
+        let shared = Shared::new(nodes, peers, self.key_prefix, owner, wait);
         Ok(Redlock {
             shared: Arc::new(shared),
-            max_ttl: self.limits.max_ttl,
             max_hold: self.max_hold,
         })
     }

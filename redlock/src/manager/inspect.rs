@@ -9,7 +9,9 @@ use crate::background::with_timers;
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::CONNECT_GRACE_PERIOD;
-use crate::protocol::lock_value::{SHARED_LOCK_PREFIX, holder_id, owner_of};
+use crate::protocol::lock_value::{
+    HIDDEN_OWNER, SHARED_LOCK_PREFIX, holder_id, may_be_data, owner_of,
+};
 use crate::protocol::quorum::{quorum, value_on_quorum};
 use crate::protocol::resource::Resource;
 use crate::round::nodes::Nodes;
@@ -48,6 +50,9 @@ pub enum NodeState {
         value: Vec<u8>,
         /// The key's remaining time to live, or `None` if it never expires.
         remaining: Option<Duration>,
+        /// Whether the key may be application data, because it never expires, or outlives
+        /// `max_ttl` and was not set by this crate. Messages do not show such a value.
+        may_be_data: bool,
     },
     /// The node failed.
     Error(NodeFailure),
@@ -55,7 +60,8 @@ pub enum NodeState {
 
 impl Inspection {
     /// Returns the [owner](crate::Builder::owner) whose value is on a quorum of nodes, or the raw
-    /// value if another kind of client set it.
+    /// value if another kind of client set it. A value that may be application data is reported as
+    /// `an unknown client`.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -70,7 +76,16 @@ impl Inspection {
     /// # Ok(()) }
     /// ```
     pub fn holder(&self) -> Option<String> {
-        self.value().map(owner_of)
+        self.value().map(|value| self.owner_unless_data(value))
+    }
+
+    /// Returns the owner to show for the `value` that is on a quorum of nodes.
+    pub(super) fn owner_unless_data(&self, value: &[u8]) -> String {
+        if self.is_blocked_by_data() {
+            HIDDEN_OWNER.to_owned()
+        } else {
+            owner_of(value)
+        }
     }
 
     /// Builds an inspection from the replies to [`Request::Inspect`].
@@ -79,7 +94,7 @@ impl Inspection {
             let state = match reply {
                 Ok(Reply::Keys(keys)) => keys
                     .into_iter()
-                    .find_map(node_state_if_held)
+                    .find_map(|key| node_state_if_held(key, nodes.configured_max_ttl))
                     .unwrap_or(NodeState::Free),
                 Ok(other) => NodeState::Error(NodeFailure::unexpected(node, &other)),
                 Err(failure) => NodeState::Error(failure),
@@ -118,10 +133,24 @@ impl Inspection {
         self.has_quorum_without(self.failures().len())
     }
 
-    /// Whether keys that never expire make a quorum impossible.
+    /// Whether keys that may be application data leave too few nodes for a quorum.
     pub fn is_blocked_by_data(&self) -> bool {
         let data = self.nodes.iter().filter(|node| node.state.is_data());
         !self.has_quorum_without(data.count())
+    }
+
+    /// Whether keys that never expire make a quorum impossible.
+    pub fn is_blocked_forever(&self) -> bool {
+        let is_lasting = |node: &&NodeInspection| {
+            matches!(
+                node.state,
+                NodeState::Held {
+                    remaining: None,
+                    ..
+                }
+            )
+        };
+        !self.has_quorum_without(self.nodes.iter().filter(is_lasting).count())
     }
 
     /// Whether the remaining nodes still form a quorum if `missing` nodes are left out.
@@ -140,11 +169,16 @@ impl NodeState {
         }
     }
 
-    /// Whether the key never expires, which means that it is not a lease and may be application
-    /// data.
+    /// Whether the key may be application data.
     #[doc(hidden)]
     pub fn is_data(&self) -> bool {
-        matches!(self, Self::Held { remaining, .. } if remaining.is_none())
+        matches!(
+            self,
+            Self::Held {
+                may_be_data: true,
+                ..
+            }
+        )
     }
 
     /// Returns the owner of each reader, if this is a shared lock.
@@ -154,6 +188,7 @@ impl NodeState {
             Self::Held {
                 value,
                 remaining: Some(remaining),
+                ..
             } if holder_id(value) == SHARED_LOCK_PREFIX.as_bytes() => {
                 parse_reader_owners(value, *remaining)
             }
@@ -224,10 +259,14 @@ fn parse_reader_owners(value: &[u8], remaining: Duration) -> Vec<String> {
     lines.chunks_exact(2).filter_map(owner).collect()
 }
 
-fn node_state_if_held(key: KeyState) -> Option<NodeState> {
+fn node_state_if_held(key: KeyState, max_ttl: Duration) -> Option<NodeState> {
     match key {
         KeyState::Free => None,
-        KeyState::Held { value, remaining } => Some(NodeState::Held { value, remaining }),
+        KeyState::Held { value, remaining } => Some(NodeState::Held {
+            may_be_data: may_be_data(&value, remaining, max_ttl),
+            value,
+            remaining,
+        }),
     }
 }
 
@@ -248,14 +287,22 @@ impl fmt::Display for NodeInspection {
         match &self.state {
             NodeState::Free => write!(f, "{node}: free"),
             NodeState::Error(failure) => failure.fmt(f),
-            // Do not show the value of a key that never expires, because it may be an application's
-            // data.
+            // Do not show the value in these two cases, because it may be an application's data.
             NodeState::Held {
                 remaining: None, ..
             } => write!(f, "{node}: the key never expires, so it is not a lease"),
             NodeState::Held {
+                remaining: Some(remaining),
+                may_be_data: true,
+                ..
+            } => write!(
+                f,
+                "{node}: the key expires in {remaining:?}, and may be data"
+            ),
+            NodeState::Held {
                 value,
                 remaining: Some(remaining),
+                ..
             } => {
                 let holder = match self.state.readers().len() {
                     0 => value.escape_ascii().to_string(),

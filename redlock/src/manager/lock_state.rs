@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::inspect::{Inspection, NodeInspection, NodeState};
 use crate::error::{Cause, NodeError, NodeFailure, join_failures};
 use crate::node::Request;
-use crate::protocol::lock_value::{holder_id, holder_in_words, owner_of};
+use crate::protocol::lock_value::{holder_id, holder_in_words};
 use crate::protocol::quorum::{VoteOutcome, quorum};
 use crate::round::WaitUntil;
 use crate::round::nodes::Nodes;
@@ -20,7 +20,8 @@ pub enum LockState {
     #[non_exhaustive]
     Held {
         /// The [owner](crate::LockRequest::owner), or the raw value if another kind of client set
-        /// it. If readers hold the lock, this is `redlock:shared`.
+        /// it. If readers hold the lock, this is `redlock:shared`, and if the value may be
+        /// application data, `an unknown client`.
         owner: String,
         /// How long a quorum of nodes will keep the lock, unless it is renewed or released.
         remaining: Duration,
@@ -105,7 +106,7 @@ impl Inspection {
         let may_be_held = largest.len() + failures.len() >= quorum;
         match largest.get(quorum - 1) {
             Some(entry) => LockState::Held {
-                owner: owner_of(entry.holder),
+                owner: self.owner_unless_data(entry.holder),
                 remaining: entry.remaining,
             },
             None if self.has_quorum_without(failures.len()) && !may_be_held => LockState::Free,
@@ -123,6 +124,7 @@ impl<'a> HeldKey<'a> {
             NodeState::Held {
                 value,
                 remaining: Some(remaining),
+                ..
             } => Ok(Some(Self {
                 holder: holder_id(value),
                 remaining: *remaining,

@@ -218,7 +218,8 @@ impl Redlock {
             problems.push(CLUSTER_WITHOUT_INFO_WARNING.to_owned());
         } else {
             let status = &findings.status;
-            problems.extend(NodeInfo::problems(info, self.max_ttl, status.has_marker));
+            let max_ttl = self.shared.nodes.configured_max_ttl;
+            problems.extend(NodeInfo::problems(info, max_ttl, status.has_marker));
             problems.extend(status.marker_warning.map(str::to_owned));
         }
         // Being cut off is usually also the reason why the node does not vote, which is listed

@@ -1,5 +1,7 @@
 //! The format of a lock key's value, and of the owner that it names.
 
+use std::time::Duration;
+
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as URL_SAFE_NO_PAD;
 
@@ -10,6 +12,9 @@ pub(crate) const SHARED_LOCK_PREFIX: &str = "redlock:shared";
 /// Prepended to a writer's value if it starts with [`SHARED_LOCK_PREFIX`]. No owner label can
 /// contain this character.
 pub(super) const SHARED_PREFIX_ESCAPE: &str = "\t";
+/// The owner that is reported for a key whose value is hidden, because it [may be
+/// data](may_be_data).
+pub(crate) const HIDDEN_OWNER: &str = "an unknown client";
 /// The length of the random part of a value.
 const VALUE_RANDOM_PART_LEN: usize = 27;
 
@@ -87,6 +92,14 @@ pub fn holder_in_words(owner: &str) -> &str {
 /// Whether a lock's `value` has the form of [`new_lock_value`].
 pub(crate) fn is_from_this_crate(value: &[u8]) -> bool {
     strip_random_suffix(value).is_some()
+}
+
+/// Whether a key with this `value` and this much time `remaining` may be an application's data,
+/// such as a cache entry. No lease lasts longer than `max_ttl`, and only this crate's locks outlive
+/// their leases. Messages must not show such a value.
+pub(crate) fn may_be_data(value: &[u8], remaining: Option<Duration>, max_ttl: Duration) -> bool {
+    let is_ours = is_from_this_crate(value) || value.starts_with(SHARED_LOCK_PREFIX.as_bytes());
+    remaining.is_none_or(|remaining| remaining > max_ttl && !is_ours)
 }
 
 /// Strips the random suffix from `value`. Returns `None` if the value is not in this crate's

@@ -379,6 +379,7 @@ impl<'a> Ticket<'a> {
                 is_tie: false,
                 may_be_waiting_writer: false,
                 never_expires: false,
+                may_be_data: false,
                 too_many_readers: false,
             }
         })

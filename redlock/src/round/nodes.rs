@@ -32,6 +32,8 @@ pub(crate) enum HungNodes {
 pub(crate) struct Nodes {
     nodes: Box<[Arc<dyn Node>]>,
     pub(crate) limits: Limits,
+    /// The longest lease of any client. An observer's `limits` have zero instead.
+    pub(crate) configured_max_ttl: Duration,
     pub(crate) clock: Clock,
     pub(crate) rng: Rng,
 }
@@ -41,6 +43,7 @@ impl Nodes {
         Self {
             nodes,
             limits,
+            configured_max_ttl: limits.max_ttl,
             clock,
             rng,
         }

@@ -42,7 +42,7 @@ fn summary_json(summary: &LockSummary) -> Value {
             object["holder"] = json!(output::escape_value(value));
             object["readers"] = json!(readers);
         }
-        LockSummary::NeverExpires => {}
+        LockSummary::Data { .. } => {}
         LockSummary::Free { slots, .. } => {
             object["state"] = json!("free");
             object["held_slots"] = json!(slots);

@@ -183,8 +183,8 @@ pub(crate) struct Inspect {
     /// The resource to inspect.
     #[arg(value_name = "NAME")]
     pub(crate) resource: String,
-    /// Show the value even if the key never expires, which means it is not a lease and may be
-    /// data.
+    /// Show the value even if the key may be data: it never expires, or is not redlock's and
+    /// outlives --max-ttl.
     #[arg(long)]
     pub(crate) include_data: bool,
     #[command(flatten)]
@@ -229,7 +229,7 @@ pub(crate) struct Watch {
 ///
 /// Exit status: 0 if the lock that redlock saw is gone from a quorum of nodes, or the resource was
 /// already free; 75 if another client took it in the meantime, the holder keeps restoring it, or
-/// the key never expires; 69 if no quorum of nodes responds.
+/// the key may be data; 69 if no quorum of nodes responds.
 #[derive(Debug, Args)]
 pub(crate) struct Release {
     /// The resource to release.
@@ -238,8 +238,7 @@ pub(crate) struct Release {
     /// Confirm that you want to take the lock from its holder (required).
     #[arg(long)]
     pub(crate) force: bool,
-    /// Delete and show the key even if it never expires, which means it is not a lease and may be
-    /// data.
+    /// Delete and show the key even if it may be data.
     #[arg(long)]
     pub(crate) include_data: bool,
     #[command(flatten)]

@@ -150,6 +150,15 @@ pub(crate) fn escape_name(name: &str) -> String {
     escaped
 }
 
+/// Says why a key may be application data.
+pub(crate) fn describe_data_key(never_expires: bool) -> &'static str {
+    if never_expires {
+        "never expires"
+    } else {
+        "was not set by redlock and outlives --max-ttl"
+    }
+}
+
 /// Formats a duration as seconds with one decimal place.
 pub(crate) fn format_seconds(time: Duration) -> String {
     format!("{:.1} s", time.as_secs_f64())
@@ -200,16 +209,17 @@ impl FatalError {
         Self::new(CONTENDED, "contended", message)
     }
 
-    /// The key of `resource` never expires.
-    pub(crate) fn key_never_expires(resource: &str) -> Self {
+    /// The key of `resource` may be application data rather than a lock.
+    pub(crate) fn key_may_be_data(resource: &str, never_expires: bool) -> Self {
         Self::contended(format!(
-            "the key of `{resource}` never expires. If it is another library's lock, wait until \
+            "the key of `{resource}` {}. If it is another library's lock, wait until \
              it is released, because a key prefix or a forced release would break mutual \
              exclusion. If it is data, use --key-prefix to separate locks from data. If it \
              is a forgotten lock, delete it with \
-             `redlock release --force --include-data`"
+             `redlock release --force --include-data`",
+            describe_data_key(never_expires)
         ))
-        .with_detail("never_expires", json!(true))
+        .with_detail("never_expires", json!(never_expires))
     }
 
     /// The lock was lost. `what` says what happened to the command.
@@ -290,16 +300,17 @@ impl From<LockError> for FatalError {
                 retry_after,
                 holder,
                 never_expires,
+                may_be_data,
                 ..
             } => {
-                let fatal = if *never_expires {
-                    Self::key_never_expires(resource)
+                let fatal = if *may_be_data {
+                    Self::key_may_be_data(resource, *never_expires)
                 } else {
                     Self::contended(message)
                 };
                 fatal
                     .with_detail("retry_after_ms", json!(millis(*retry_after)))
-                    .with_detail("holder", json!(holder.as_ref().filter(|_| !never_expires)))
+                    .with_detail("holder", json!(holder.as_ref().filter(|_| !may_be_data)))
             }
             LockError::Unavailable { nodes, .. }
                 if nodes.iter().any(|node| node.cause == Cause::WrongType) =>

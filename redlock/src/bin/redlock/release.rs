@@ -35,8 +35,8 @@ pub(crate) async fn release(options: &options::Release, output: Output) -> Resul
     let data = DataVisibility::from_flag(options.include_data);
     let (summary, first) = LockSummary::read(&redlock, resource, data).await?;
     require_quorum(&first)?;
-    if matches!(summary, LockSummary::NeverExpires) {
-        return Err(FatalError::key_never_expires(resource));
+    if let LockSummary::Data { never_expires } = summary {
+        return Err(FatalError::key_may_be_data(resource, never_expires));
     }
     if matches!(summary, LockSummary::Free { .. }) {
         warn_if_pattern(resource, output);

@@ -20,8 +20,8 @@ pub(crate) enum LockSummary {
         holding_nodes: usize,
         total_nodes: usize,
     },
-    /// So many nodes have a key that never expires that no client can reach a quorum.
-    NeverExpires,
+    /// So many nodes have a key that may be application data that no client can reach a quorum.
+    Data { never_expires: bool },
     /// No value is on a quorum of nodes.
     Free {
         /// How many nodes have some value.
@@ -36,7 +36,7 @@ pub(crate) enum LockSummary {
     },
 }
 
-/// Whether to show the value of a key that never expires.
+/// Whether to show the value of a key that may be application data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DataVisibility {
     Hide,
@@ -75,7 +75,9 @@ impl LockSummary {
             && inspection.has_quorum()
             && inspection.is_blocked_by_data()
         {
-            return Self::NeverExpires;
+            return Self::Data {
+                never_expires: inspection.is_blocked_forever(),
+            };
         }
         if let Some(value) = inspection.value() {
             return Self::Held {
@@ -131,10 +133,11 @@ impl fmt::Display for LockSummary {
                     "held by {holder} on {holding_nodes} of {total_nodes} nodes"
                 )
             }
-            Self::NeverExpires => f.write_str(
-                "the key never expires, so it may be another library's lock, or data; \
-                 --include-data shows its value. If it is data, use --key-prefix to separate locks \
-                 from data",
+            Self::Data { never_expires } => write!(
+                f,
+                "the key {}, so it may be another library's lock, or data; --include-data shows \
+                 its value. If it is data, use --key-prefix to separate locks from data",
+                output::describe_data_key(*never_expires)
             ),
             Self::Free { slots, .. } if !slots.is_empty() => {
                 let slots: Vec<_> = slots.iter().map(ToString::to_string).collect();

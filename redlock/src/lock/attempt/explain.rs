@@ -3,7 +3,7 @@
 use super::{Attempt, AttemptContext, AttemptFailure, AttemptPlan};
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{Reply, Response};
-use crate::protocol::lock_value::{SHARED_LOCK_PREFIX, owner_of};
+use crate::protocol::lock_value::{HIDDEN_OWNER, SHARED_LOCK_PREFIX, owner_of};
 use crate::protocol::quorum::value_on_quorum;
 use crate::protocol::resource::READERS_FULL_MARKER;
 use crate::round::tie::{MAX_TIE_RETRIES_WITHOUT_WAIT, Tie};
@@ -37,6 +37,7 @@ impl AttemptContext<'_> {
                 is_tie: true,
                 may_be_waiting_writer: false,
                 never_expires: false,
+                may_be_data: false,
                 too_many_readers: false,
             };
         }
@@ -90,6 +91,7 @@ impl Attempt<'_> {
         let AttemptContext { shared, keys, .. } = self.context;
         let is_own = holder.is_some_and(|value| shared.holds_lease_with_value(keys, value));
         let never_expires = snapshot.is_blocked_by_non_expiring_keys();
+        let may_be_data = snapshot.is_blocked_by_data(limits.max_ttl);
         let too_many_readers = held().any(|(value, _)| is_full(value));
         LockError::Contended {
             resource: self.context.name.to_owned(),
@@ -97,14 +99,21 @@ impl Attempt<'_> {
                 .filter_map(|(_, remaining)| remaining)
                 .min()
                 .unwrap_or(limits.max_ttl),
-            holder: holder.map(owner_of),
+            holder: holder.map(|value| {
+                if may_be_data {
+                    HIDDEN_OWNER.to_owned()
+                } else {
+                    owner_of(value)
+                }
+            }),
             has_several_names: keys.len() > 1,
             is_shared: holder == Some(SHARED_LOCK_PREFIX.as_bytes()),
             is_own,
             is_tie: false,
             may_be_waiting_writer: self.claim.is_shared()
-                && !(is_own || never_expires || too_many_readers),
+                && !(is_own || may_be_data || too_many_readers),
             never_expires,
+            may_be_data,
             too_many_readers,
         }
     }

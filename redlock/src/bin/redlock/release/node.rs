@@ -30,7 +30,7 @@ pub(super) enum DeletionResult {
     Free,
     /// The key still had the value that we saw, and was deleted.
     Released,
-    /// The key was left alone, because it never expires and may be data.
+    /// The key was left alone, because it may be data.
     Kept,
     /// The key no longer had the value that we saw.
     Changed,
@@ -161,7 +161,7 @@ impl fmt::Display for NodeRelease {
         match &self.deletion {
             DeletionResult::Free => write!(f, "{name}: free"),
             DeletionResult::Released => write!(f, "{name}: released {value}"),
-            DeletionResult::Kept => write!(f, "{name}: kept a key that never expires"),
+            DeletionResult::Kept => write!(f, "{name}: kept a key that may be data"),
             DeletionResult::Changed => write!(f, "{name}: {value} was no longer there"),
             DeletionResult::Failed(reason) => write!(f, "{name}: {reason}"),
         }

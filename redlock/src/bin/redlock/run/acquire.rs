@@ -215,13 +215,14 @@ async fn keep_explaining_wait(
                 explained = reason;
             }
         } else if explained != Some(WaitReason::Holder) {
-            let holders = match describe_holders_if_all_held(redlock, target).await {
+            let inspections = match inspect_if_all_held(redlock, target).await {
                 Err(error) => return error,
-                Ok(holders) => holders.filter(|_| options.if_held == IfHeld::Wait),
+                Ok(inspections) => inspections.filter(|_| options.if_held == IfHeld::Wait),
             };
-            if let Some(holders) = holders {
+            if let Some(inspections) = inspections {
                 if !options.quiet {
                     let label = first_held_name(redlock, target).await;
+                    let holders = describe_holders(&inspections);
                     output.warn(&format!("waiting for `{label}`, held by {holders}"));
                 }
                 explained = Some(WaitReason::Holder);
@@ -230,15 +231,15 @@ async fn keep_explaining_wait(
     }
 }
 
-/// Returns the holder of the lock, or the holders of all slots. Returns `None` if the lock or one
+/// Returns the inspection of the lock, or one for each slot. Returns `None` if the lock or one
 /// of the slots may be free. Fails if every choice is blocked by a key that never expires.
-async fn describe_holders_if_all_held(
+async fn inspect_if_all_held(
     redlock: &Redlock,
     target: &LockTarget<'_>,
-) -> Result<Option<String>, FatalError> {
+) -> Result<Option<Vec<Inspection>>, FatalError> {
     let choices = target.alternative_resources();
     let mut inspections = join_all(choices.iter().map(|resource| redlock.inspect(resource))).await;
-    inspections.retain(|inspection| !inspection.is_blocked_by_data());
+    inspections.retain(|inspection| !inspection.is_blocked_forever());
     if inspections.is_empty() {
         let held = blocking_names(redlock, target).await;
         let names = if held.is_empty() {
@@ -247,13 +248,19 @@ async fn describe_holders_if_all_held(
             &held
         };
         return Err(
-            FatalError::key_never_expires(&names.join(", ")).with_detail("held", json!(held))
+            FatalError::key_may_be_data(&names.join(", "), true).with_detail("held", json!(held))
         );
     }
-    let in_words =
-        |inspection: &Inspection| Some(holder_in_words(&inspection.holder()?).to_owned());
-    let holders: Option<Vec<_>> = inspections.iter().map(in_words).collect();
-    Ok(holders.map(|holders| holders.join(", ")))
+    let is_held = |inspection: &Inspection| inspection.value().is_some();
+    Ok(inspections.iter().all(is_held).then_some(inspections))
+}
+
+fn describe_holders(inspections: &[Inspection]) -> String {
+    let owners = inspections.iter().filter_map(Inspection::holder);
+    let holders: Vec<_> = owners
+        .map(|owner| holder_in_words(&owner).to_owned())
+        .collect();
+    holders.join(", ")
 }
 
 /// Warns if two URLs point to the same server. We only find out once both are connected, which may
@@ -310,7 +317,7 @@ async fn acquire_unless_held(
             }
             LockError::Contended {
                 holder,
-                never_expires: false,
+                may_be_data: false,
                 ..
             } => {
                 // Count the time limit from the first attempt that found the lock contended. If it
@@ -323,15 +330,13 @@ async fn acquire_unless_held(
                 // The attempt has named no holder, so inspect the nodes, and skip the job if they
                 // show one. With an even number of nodes, an attempt can fail before it has seen
                 // the holder on a quorum.
-                if describe_holders_if_all_held(redlock, target)
-                    .await?
-                    .is_some()
+                if let Some(inspections) = inspect_if_all_held(redlock, target).await?
+                    && !inspections.iter().any(Inspection::is_blocked_by_data)
                 {
                     return Ok(None);
                 }
                 if is_over {
-                    output.warn(&skip_without_holder_warning(redlock, target).await);
-                    return Ok(None);
+                    return Err(unknown_holder_error(redlock, target).await);
                 }
             }
             LockError::Unavailable {
@@ -351,9 +356,9 @@ async fn acquire_unless_held(
     }
 }
 
-/// Returns the warning for skipping the command when no holder is known. Every host may be skipping
-/// it for the same reason.
-async fn skip_without_holder_warning(redlock: &Redlock, target: &LockTarget<'_>) -> String {
+/// Returns the error for a lock that has no known holder, although it cannot be acquired. Every
+/// host may be in the same position, so skipping could hide that none has run the command.
+async fn unknown_holder_error(redlock: &Redlock, target: &LockTarget<'_>) -> FatalError {
     let mut failures = redlock.node_failures();
     // A node that is connected but too slow shows up only in a request.
     let inspection = redlock.inspect(&target.alternative_resources()[0]).await;
@@ -363,14 +368,14 @@ async fn skip_without_holder_warning(redlock: &Redlock, target: &LockTarget<'_>)
         }
     }
     let label = target.label();
-    let warning = format!(
-        "skipping `{label}`, but no client has a majority of the nodes, so the command may not run \
-         on any host; `redlock inspect` shows the keys"
+    let mut message = format!(
+        "cannot tell whether `{label}` is held: no client has a majority of the nodes, so the \
+         command may not run on any host; `redlock inspect` shows the keys"
     );
-    if failures.is_empty() {
-        return warning;
+    if !failures.is_empty() {
+        message = format!("{message}. {}", join_failures(&failures));
     }
-    format!("{warning}. {}", join_failures(&failures))
+    FatalError::contended(message).with_failed_nodes(&failures)
 }
 
 /// Returns the warning for waiting because too few nodes vote to form a quorum.

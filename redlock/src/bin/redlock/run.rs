@@ -151,6 +151,9 @@ async fn lock_and_run(
             result = run_job(guard, &target, options, signals, output) => result,
         },
         Ok(LockWaitOutcome::Skipped) => {
+            if let Some(hint) = conflicts::outer_run_hint(&target) {
+                output.warn(&format!("skipping `{}`{hint}", target.label()));
+            }
             if options.nodes.json {
                 let held = conflicts::blocking_names(&redlock, &target).await;
                 let resources = options.resources();

@@ -12,10 +12,7 @@ use tokio::time::sleep;
 
 use crate::options::{IfHeld, Run, Wait};
 use crate::output::{self, FatalError, Output, RESTART_GUARD_OFF_FLAG};
-use crate::run::conflicts::{
-    blocking_names, names_shared_with_outer_runs, warn_if_outer_run_holds_lock,
-    warn_if_writer_waits_for_outer_run,
-};
+use crate::run::conflicts::{blocking_names, outer_run_hint};
 use crate::run::target::LockTarget;
 use crate::status::UNAVAILABLE;
 
@@ -42,9 +39,6 @@ pub(crate) async fn acquire_or_skip(
     output: Output,
 ) -> Result<Option<Guard>, FatalError> {
     let acquiring = async {
-        if let Some(guard) = try_to_join_outer_readers(redlock, target, options, output).await {
-            return Ok(Some(guard));
-        }
         let started = Instant::now();
         let acquired = acquire_as_asked(redlock, target, options, output).await;
         let is_unavailable = matches!(&acquired, Err(error) if error.status == UNAVAILABLE);
@@ -53,7 +47,6 @@ pub(crate) async fn acquire_or_skip(
         }
         acquired
     };
-    warn_if_outer_run_holds_lock(redlock, target, output).await;
     let guard = tokio::select! {
         biased;
         acquired = acquiring => acquired?,
@@ -113,29 +106,6 @@ async fn wait_out_lost_keys(redlock: &Redlock, waited: Duration, output: Output)
     redlock.ready(left + CONNECT_GRACE_PERIOD).await
 }
 
-/// If an outer run holds the same shared lock, tries to take it without waiting, and warns if a
-/// writer is in the way. A check before the attempt would miss a writer that arrives in between.
-async fn try_to_join_outer_readers(
-    redlock: &Redlock,
-    target: &LockTarget<'_>,
-    options: &Run,
-    output: Output,
-) -> Option<Guard> {
-    let shared = names_shared_with_outer_runs(target);
-    if shared.is_empty() {
-        return None;
-    }
-    let acquired = with_min_hold(target.non_waiting_request(redlock), options).await;
-    if let Err(LockError::Contended {
-        may_be_waiting_writer: true,
-        ..
-    }) = acquired
-    {
-        warn_if_writer_waits_for_outer_run(redlock, target, &shared, output).await;
-    }
-    acquired.ok()
-}
-
 /// Waits up to `wait` for the lock. If the time runs out and no holder is known, this makes a final
 /// `try_lock`, which gets its own time to connect and to resolve ties. That way, a short wait never
 /// fails where `--wait 0` would succeed.
@@ -186,7 +156,9 @@ async fn error_with_held_names(
         resource.clone_from(first);
         *has_several_names = false;
     }
-    FatalError::from(error).with_detail("held", json!(held))
+    let mut error = FatalError::from(error).with_detail("held", json!(held));
+    error.message += &outer_run_hint(target).unwrap_or_default();
+    error
 }
 
 /// Returns the first held name that the run is waiting for, or else the target's label.
@@ -223,7 +195,8 @@ async fn keep_explaining_wait(
                 if !options.quiet {
                     let label = first_held_name(redlock, target).await;
                     let holders = describe_holders(&inspections);
-                    output.warn(&format!("waiting for `{label}`, held by {holders}"));
+                    let hint = outer_run_hint(target).unwrap_or_default();
+                    output.warn(&format!("waiting for `{label}`, held by {holders}{hint}"));
                 }
                 explained = Some(WaitReason::Holder);
             }

@@ -6,7 +6,7 @@ use std::env;
 use futures_util::future::join_all;
 use redlock::{Cause, LockState, Redlock, Resource};
 
-use crate::output::{self, Output};
+use crate::output;
 use crate::run::target::LockTarget;
 
 /// The environment variable that lists the names locked by the nearest enclosing run.
@@ -24,66 +24,17 @@ pub(crate) fn names_locked_by_outer_runs() -> Option<String> {
     })
 }
 
-/// Warns if an outer run holds the lock that this run needs, so that this run cannot acquire it
-/// until the outer one ends.
-pub(crate) async fn warn_if_outer_run_holds_lock(
-    redlock: &Redlock,
-    target: &LockTarget<'_>,
-    output: Output,
-) {
-    let Some(outer) = names_locked_by_outer_runs() else {
-        return;
-    };
-    let is_outer = |name: &&String| outer.lines().any(|line| line == *name);
-    let mut blocked = Vec::new();
-    for choice in target.alternative_resources() {
-        // Ask the nodes too, because the outer run may use other nodes or another key prefix.
-        let names: Resource = choice.names().iter().filter(is_outer).collect();
-        let held = read_blocking_names(redlock, target, &names).await;
-        if held.is_empty() {
-            return;
-        }
-        blocked.extend(held);
-    }
-    output.warn(&outer_run_warning(&blocked, ""));
-}
-
-/// Returns the names of a shared `target` that an outer run has locked too.
-pub(crate) fn names_shared_with_outer_runs(target: &LockTarget<'_>) -> Vec<String> {
-    let (LockTarget::Shared(names), Some(outer)) = (target, names_locked_by_outer_runs()) else {
-        return Vec::new();
-    };
-    let shared = outer.lines().filter(|name| names.contains(name));
-    shared.map(str::to_owned).collect()
-}
-
-/// Warns if a writer blocks the `shared` names but holds none of them, which means that it is
-/// waiting for the outer run.
-pub(crate) async fn warn_if_writer_waits_for_outer_run(
-    redlock: &Redlock,
-    target: &LockTarget<'_>,
-    shared: &[String],
-    output: Output,
-) {
-    // Try these names alone, because the writer may want another name of `target`.
-    let names = Resource::from_iter(shared);
-    let attempt = redlock.try_lock_shared(&names).await;
-    let is_blocked = attempt.is_err_and(|error| error.is_contended());
-    if is_blocked
-        && read_blocking_names(redlock, target, &names)
-            .await
-            .is_empty()
-    {
-        output.warn(&outer_run_warning(shared, " while a writer waits"));
-    }
-}
-
-fn outer_run_warning(names: &[String], when: &str) -> String {
-    format!(
-        "the outer `redlock run` holds `{}`, and locks are not reentrant, so this run cannot \
-         acquire it{when}; lock each name only once",
-        output::escape_name(&names.join(", "))
-    )
+/// Returns the end of a message about a held lock, if an outer run has locked one of the names of
+/// `target`. That run need not be the holder, because it may use other nodes or another key prefix.
+pub(crate) fn outer_run_hint(target: &LockTarget<'_>) -> Option<String> {
+    let outer = names_locked_by_outer_runs()?;
+    let choices = target.alternative_resources();
+    let mut names = choices.iter().flat_map(Resource::names);
+    let name = names.find(|name| outer.lines().any(|line| line == *name))?;
+    Some(format!(
+        "; an outer `redlock run` has locked `{}` too, and locks are not reentrant",
+        output::escape_name(name)
+    ))
 }
 
 /// Returns the names that prevented locking `target`. If it has several names, only those that are

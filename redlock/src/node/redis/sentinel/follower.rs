@@ -28,8 +28,10 @@ pub(super) struct VoteTracker {
     status: PrimaryStatus,
     /// Whether the client has connected without a majority, and none has agreed since.
     awaits_agreement: bool,
-    /// Whether rule 5 applies: the URL has enough Sentinels, and `INFO` has not been forbidden.
-    checks_replicas: bool,
+    /// The largest number of Sentinels that the URL lists or that one of them has known. Rule 5
+    /// needs enough of them, and the permission to run `INFO`.
+    sentinel_count: usize,
+    may_run_info: bool,
     /// Sends a command over the connection that carries the locks.
     send: CommandSender,
     replicas: ReplicaCheck,
@@ -86,7 +88,8 @@ impl VoteTracker {
     ) -> Self {
         let replicas = ReplicaCheck::new(&board.status.lock(), now);
         let mut follower = Self {
-            checks_replicas: board.url.sentinels.len() >= MIN_SENTINELS_FOR_REPLICA_CHECK,
+            sentinel_count: board.url.sentinels.len(),
+            may_run_info: true,
             board,
             choice,
             status: PrimaryStatus::default(),
@@ -102,6 +105,7 @@ impl VoteTracker {
 
     /// Updates the status and the warnings. Returns whether a majority names the server.
     fn update_status(&mut self, reports: &[Report], now: Moment) -> bool {
+        self.sentinel_count = self.sentinel_count.max(warnings::known_sentinels(reports));
         let Self { choice, status, .. } = self;
         let tally = Tally::new(reports, |vote| vote.asked_at >= choice.since);
         let confirmed_at = tally.majority_confirmed_at(&choice.addresses);
@@ -140,7 +144,9 @@ impl VoteTracker {
     }
 
     fn continue_without_majority(&mut self, now: Moment) -> PrimarySupport {
-        if !self.checks_replicas || planted("replicas-not-checked") {
+        let checks_replicas =
+            self.may_run_info && self.sentinel_count >= MIN_SENTINELS_FOR_REPLICA_CHECK;
+        if !checks_replicas || planted("replicas-not-checked") {
             // Let responses count without confirmation, but only for a moment. That way they stop
             // counting if the client is paused, since the Sentinels may switch during the pause.
             self.status.confirmed_until = Some(now.after(CLIENT_PAUSE_THRESHOLD));
@@ -161,7 +167,7 @@ impl VoteTracker {
 
     fn record_replica_answer(&mut self, answer: &Result<Value, CallError>, now: Moment) {
         self.replica_query = None;
-        self.checks_replicas = !is_lasting_rejection(answer);
+        self.may_run_info = !is_lasting_rejection(answer);
         let is_good = answer.as_ref().is_ok_and(introspect::has_live_replica);
         match self.replicas.record_answer(is_good, now) {
             Some(until) => self.status.confirm_until(until),

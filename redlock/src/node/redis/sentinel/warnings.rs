@@ -41,6 +41,13 @@ pub(super) fn unsafely_short_down_after(reports: &[Report]) -> Option<Duration> 
         .then_some(shortest)
 }
 
+/// Returns how many Sentinels there are according to the `reports`, or 0 if none says.
+pub(super) fn known_sentinels(reports: &[Report]) -> usize {
+    let votes = reports.iter().flatten().flatten();
+    let counts = votes.filter_map(|vote| Some(vote.details?.sentinels));
+    counts.max().unwrap_or_default()
+}
+
 /// Puts the current warnings on the board, and logs the new ones. `addresses` belong to the server
 /// that the client is using.
 pub(super) fn publish_and_log(
@@ -100,16 +107,19 @@ fn current_warnings(
         let text = format!("Sentinel {}: {problem}", url::node_name(sentinel.addr()));
         warnings.push(Warning::new(WarningKind::Advice, text));
     }
-    let details = || reports.iter().flatten().flatten().map(|vote| vote.details);
-    if details().any(|details| details.is_none()) {
+    if reports
+        .iter()
+        .flatten()
+        .flatten()
+        .any(|vote| vote.details.is_none())
+    {
         warnings.push(Warning::new(
             WarningKind::SecondHolder,
             SENTINEL_MASTER_FORBIDDEN_WARNING,
         ));
     }
     let listed = reports.len();
-    let known = details().flatten().map(|details| details.sentinels).max();
-    warnings.extend(known.and_then(|known| unlisted_sentinels_warning(listed, known)));
+    warnings.extend(unlisted_sentinels_warning(listed, known_sentinels(reports)));
     if listed == 2 {
         warnings.push(Warning::new(WarningKind::Advice, TWO_SENTINELS_WARNING));
     }

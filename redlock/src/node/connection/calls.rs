@@ -73,6 +73,10 @@ impl<A: Send + 'static> InFlightCalls<A> {
         self.open.values()
     }
 
+    pub(super) fn requests_mut(&mut self) -> impl Iterator<Item = &mut PendingRequest> {
+        self.open.values_mut().flat_map(|call| &mut call.requests)
+    }
+
     pub(super) fn add(&mut self, requests: Vec<PendingRequest>, lane: Option<Lane>, call: Call<A>) {
         self.last_number += 1;
         let number = self.last_number;

@@ -4,6 +4,7 @@ mod cluster;
 mod overlap;
 mod responses;
 mod sentinels;
+mod silence;
 
 use std::pin::{Pin, pin};
 use std::time::Duration;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep, sleep_until, timeout};
 
 use self::sentinels::wait_until_replaced;
+use self::silence::SILENCE_TIMEOUT;
 use super::attempts::CONNECT_TIMEOUT;
 use super::calls::{InFlightCall, InFlightCalls};
 use super::inbox::Inbox;
@@ -22,9 +24,6 @@ use crate::metrics;
 use crate::node::primary::Primary;
 use crate::node::{LongCountersReason, Request};
 
-/// How long a connection with calls in flight may stay silent before it is closed, unless the node
-/// timeout is longer. A connection to a cluster stays open, because its other shards may work.
-const SILENCE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often `INFO` is sent.
 const INFO_INTERVAL: Duration = Duration::from_secs(5);
 /// The shortest time between two periodic `INFO` requests. They are sent sooner at the end of the
@@ -123,7 +122,10 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                     return Err(error);
                 }
                 notice = self.session.next_notice() => self.notify_subscribers(&notice?),
-                () = &mut check => check.as_mut().reset(self.check_silence_and_send_info()?),
+                () = &mut check => {
+                    self.check_silence().await?;
+                    check.as_mut().reset(self.send_info_if_due());
+                }
                 releases = self.postponed.wait_until_due(), if !self.postponed.is_empty() => {
                     self.inbox.retry(releases);
                 }
@@ -167,21 +169,9 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         requests
     }
 
-    /// Fails if the connection has been silent for too long, and sends `INFO` if it is due. Returns
-    /// when to check again.
-    fn check_silence_and_send_info(&mut self) -> Result<Instant, NodeError> {
+    /// Sends `INFO` if it is due. Returns when to check for that and for silence again.
+    fn send_info_if_due(&mut self) -> Instant {
         let now = Instant::now();
-        let silence = self.state.at_least_node_timeout(SILENCE_TIMEOUT);
-        if self
-            .silent_since()
-            .is_some_and(|since| now >= since + silence)
-        {
-            self.session.discard_undelivered();
-            return Err(NodeError::new(
-                Cause::Timeout,
-                format!("no response for {silence:?}"),
-            ));
-        }
         if now >= self.next_info {
             let known = self.state.known.lock();
             let max_ttl = known.eligibility.max_ttl();
@@ -203,9 +193,9 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             }
             self.next_info = now + time_until_next_info(self.state);
         }
-        Ok(self
-            .next_info
-            .min(self.silent_since().unwrap_or(now) + silence))
+        let silence = self.state.at_least_node_timeout(SILENCE_TIMEOUT);
+        self.next_info
+            .min(self.silent_since().unwrap_or(now) + silence)
     }
 
     /// Brings the next `INFO` forward if a check of the marker has just stopped the node from

@@ -1,5 +1,6 @@
 //! Code that several tests share.
 
+pub(crate) mod accidents;
 pub(crate) mod agreement;
 pub(crate) mod cli;
 pub(crate) mod counters;
@@ -32,8 +33,8 @@ pub(crate) use self::managers::{
 };
 pub(crate) use self::process::own_process;
 pub(crate) use self::redis::{
-    assert_works_as_node, command, commands_run, in_container, is_redis_6, lock_keys, scripts_run,
-    with_clock,
+    LEFTOVER_LOCK, assert_works_as_node, command, commands_run, in_container, is_redis_6,
+    lock_keys, scripts_run, with_clock,
 };
 pub(crate) use self::time::{SECOND, median, millis};
 pub(crate) use testkit::{seed, seeded_rng};

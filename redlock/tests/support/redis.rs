@@ -6,6 +6,9 @@ use testkit::{RedisBuilder, RedisServer, Reply};
 
 use crate::support::builder_for;
 
+/// The value of a lock that no test releases, in the form that this crate gives it.
+pub(crate) const LEFTOVER_LOCK: &str = "a crashed host:AAAAAAAAAAAAAAAAAAAAAAAAAAA";
+
 /// Runs the tests of a node, takes a lock twice, and checks that `preflight` passes.
 pub(crate) async fn assert_works_as_node(server: &RedisServer) {
     conformance(RedisNode::open(&server.url()).unwrap()).await;

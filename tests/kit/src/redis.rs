@@ -178,6 +178,32 @@ impl RedisServer {
         resp::ask(self.addr(), &all).await
     }
 
+    /// Fills the server's memory for a moment, so that it evicts keys under its `maxmemory-policy`.
+    /// Under `volatile-ttl`, those are the keys with less than an hour to live.
+    ///
+    /// # Errors
+    ///
+    /// As [`RedisServer::command`], or if `INFO` does not show the memory in use.
+    pub async fn evict(&self) -> io::Result<()> {
+        self.command(&["SETRANGE", "filler", "4000000", "x"])
+            .await?;
+        self.command(&["EXPIRE", "filler", "3600"]).await?;
+        let info = self.command(&["INFO", "memory"]).await?;
+        let mut lines = info.text().unwrap_or_default().lines();
+        let used = lines.find_map(|line| line.strip_prefix("used_memory:")?.parse::<u64>().ok());
+        let used = used.ok_or_else(|| io::Error::other("INFO has no used_memory"))?;
+        // A server evicts before it runs a command, so the last one comes too late to prevent that.
+        let limit = used.saturating_sub(2_000_000).to_string();
+        for [name, value] in [
+            ["maxmemory-samples", "64"],
+            ["maxmemory", &limit],
+            ["maxmemory", "0"],
+        ] {
+            self.command(&["CONFIG", "SET", name, value]).await?;
+        }
+        self.command(&["DEL", "filler"]).await.map(drop)
+    }
+
     /// The keys that match a pattern, sorted.
     ///
     /// # Panics

@@ -21,14 +21,17 @@ pub(crate) fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     }
     let asks_for_help = words.first().is_some_and(|word| word == "help")
         || words.iter().any(|word| word == "-h" || word == "--help");
-    Cli::try_parse().map_err(|error| match error.kind() {
-        // clap reads a word like `-sh` as several short flags, and the help exits with 0.
-        ErrorKind::DisplayHelp if !asks_for_help => invalid(
-            "an argument with one dash contains `h`, so nothing was run; for help, pass `--help`"
-                .to_owned(),
-        ),
-        _ => with_separator_hint(error, args),
-    })
+    let error = match Cli::try_parse() {
+        Ok(cli) => return Ok(cli),
+        Err(error) => with_separator_hint(error, args),
+    };
+    // clap reads a word like `-sh` as several short flags, and the help would exit with 0.
+    if error.kind() == ErrorKind::DisplayHelp && !asks_for_help {
+        let message =
+            "an argument with one dash contains `h`, so nothing was run; for help, pass `--help`";
+        return Err(invalid(message.to_owned()));
+    }
+    Err(error)
 }
 
 /// Returns the arguments before `--`. The later ones belong to the user's command.
@@ -104,7 +107,10 @@ fn is_node_url(name: &str) -> bool {
 fn reject_split_time(words: &[String]) -> Result<(), FatalError> {
     let mut options = options_of_subcommand(words);
     options.retain(|option| has_value_name(option, "TIME") || has_value_name(option, "GUARD"));
-    let parts: Vec<_> = words.iter().flat_map(|word| word.splitn(2, '=')).collect();
+    let parts: Vec<_> = words
+        .iter()
+        .flat_map(|word| word.splitn(if word.starts_with("--") { 2 } else { 1 }, '='))
+        .collect();
     for window in parts.windows(3) {
         let [flag, time, name] = window else { continue };
         let is_time_flag = options

@@ -5,7 +5,7 @@ use std::time::Duration;
 use testkit::{RedisServer, Restart, eventually};
 
 use crate::support::cli::{Notes, assert_status, ended, manager, output, script, stderr};
-use crate::support::{SECOND, command, scripts_run};
+use crate::support::{LEFTOVER_LOCK, SECOND, command, scripts_run};
 
 const ONCE: [&str; 4] = ["--at-least", "5s", "--if-held", "skip"];
 
@@ -74,18 +74,18 @@ async fn a_job_is_not_skipped_after_one_slow_attempt_without_a_winner() {
 }
 
 #[tokio::test]
-async fn run_warns_when_it_skips_a_job_although_no_client_holds_a_majority() {
+async fn run_fails_instead_of_skipping_if_no_client_holds_a_majority() {
     let servers = RedisServer::fleet(3).await.unwrap();
     for key in ["job", "job:0"] {
-        command(&servers[0], &["SET", key, "a crashed host", "EX", "600"]).await;
+        command(&servers[0], &["SET", key, LEFTOVER_LOCK, "EX", "600"]).await;
     }
     servers[2].kill().await.unwrap();
     for kind in [&[][..], &["--shared"], &["--slots", "1"]] {
         let options = [&["--if-held", "skip", "--wait", "0"], kind].concat();
-        let skipped = output(script(&servers, &options, "exit 3")).await;
-        assert_status(&skipped, 0);
-        let said = stderr(&skipped);
-        assert!(said.contains("no client has a majority"), "{said}");
+        let failed = output(script(&servers, &options, "exit 3")).await;
+        assert_status(&failed, 75);
+        let said = stderr(&failed);
+        assert!(said.contains("cannot tell whether `job` is held"), "{said}");
         assert!(said.contains(&servers[2].url()), "{said}");
     }
 }

@@ -1,5 +1,6 @@
 //! A lock name that is the key of an application's data.
 
+use std::fs::File;
 use std::net::SocketAddr;
 
 use serde_json::Value;
@@ -7,7 +8,7 @@ use testkit::{Mode, Proxy, RedisServer, Reply, Restart, eventually};
 use tokio::net::TcpSocket;
 
 use crate::support::cli::{
-    assert_status, ended, json, manager, output, redlock, script, stderr, stdout,
+    Notes, assert_status, ended, json, manager, output, redlock, script, stderr, stdout,
 };
 use crate::support::{SECOND, command};
 
@@ -77,6 +78,71 @@ async fn inspect_and_release_show_or_delete_application_data_only_with_include_d
         .await;
         assert!(!has_data(&servers[0]).await);
     }
+}
+
+#[tokio::test]
+async fn a_cache_entry_under_the_name_of_a_lock_is_neither_shown_nor_taken_for_a_holder() {
+    for count in [1, 3] {
+        let servers = RedisServer::fleet(count).await.unwrap();
+        // `list` finds only names that have been locked before.
+        assert_status(
+            &output(redlock(&servers, &["run", "report", "--", "true"])).await,
+            0,
+        );
+        for server in &servers {
+            command(server, &["SET", "report", DATA, "EX", "3600"]).await;
+        }
+        for (line, status) in [
+            ("run report --if-held skip -- true", 75),
+            ("run report --if-held skip --shared -- true", 75),
+            ("run report --wait 0 --json -- true", 75),
+            ("run report --wait 1500ms -- true", 75),
+            ("inspect report", 0),
+            ("inspect report --json", 0),
+            ("list", 0),
+            ("release --force report", 75),
+        ] {
+            let done = output(redlock(&servers, &Vec::from_iter(line.split(' ')))).await;
+            let said = stdout(&done) + &stderr(&done);
+            assert_eq!(done.status.code(), Some(status), "{line}: {said}");
+            assert!(
+                said.contains("report") && !said.contains("rows"),
+                "{line}: {said}"
+            );
+            assert!(
+                status == 0 || said.contains("--key-prefix"),
+                "{line}: {said}"
+            );
+        }
+        assert!(has_data(&servers[0]).await);
+
+        let client = manager(&servers);
+        let error = client.try_lock("report").await.unwrap_err();
+        let state = client.watch("report").changed().await;
+        let said = format!(
+            "{error} {error:?} {state} {}",
+            client.inspect("report").await
+        );
+        assert!(error.is_contended() && !said.contains("rows"), "{said}");
+        let shown = output(redlock(&servers, &["inspect", "report", "--include-data"])).await;
+        assert!(stdout(&shown).contains("rows"), "{shown:?}");
+    }
+}
+
+#[tokio::test]
+async fn run_waits_for_a_long_lock_of_another_library_and_skips_one_within_max_ttl() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    command(&servers[0], &["SET", "job", "theirs", "EX", "600"]).await;
+    let options = ["--if-held", "skip", "--max-ttl", "10m"];
+    assert_status(&output(script(&servers, &options, "exit 3")).await, 0);
+
+    let notes = Notes::new();
+    let mut run = script(&servers, &["--wait", "forever"], "exit 3");
+    run.stderr(File::create(notes.path("log")).unwrap());
+    let run = run.spawn().unwrap();
+    assert!(notes.lines("log", 1).await[0].contains("held by an unknown client"));
+    command(&servers[0], &["DEL", "job"]).await;
+    assert_status(&ended(run).await, 3);
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use serde_json::Value;
 use testkit::{RedisServer, cli};
 
 use crate::support::cli::{json, manager, output, redlock, stdout};
-use crate::support::command;
+use crate::support::{LEFTOVER_LOCK, command};
 
 #[tokio::test]
 async fn inspect_shows_free_held_foreign_and_failed_nodes() {
@@ -45,7 +45,7 @@ async fn inspect_shows_free_held_foreign_and_failed_nodes() {
 async fn a_lock_that_depends_on_a_dead_node_is_unknown_and_can_be_released() {
     let servers = RedisServer::fleet(3).await.unwrap();
     for server in &servers[..2] {
-        command(server, &["SET", "job", "theirs", "EX", "600"]).await;
+        command(server, &["SET", "job", LEFTOVER_LOCK, "EX", "600"]).await;
     }
     servers[0].kill().await.unwrap();
     let inspection = json(&servers, &["inspect", "job"], 0).await;

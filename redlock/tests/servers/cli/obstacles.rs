@@ -6,9 +6,10 @@ use testkit::{RedisCluster, RedisServer, Sentinel, eventually};
 use crate::support::cli::{assert_status, manager, output, redlock, script, stderr, stdout};
 use crate::support::secrets::ENDS;
 use crate::support::users::{run_with_url, user};
-use crate::support::{command, lock_keys};
+use crate::support::{LEFTOVER_LOCK, command, lock_keys};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_redlock");
+const OUTER_RUN: &str = "an outer `redlock run` has locked `x` too";
 
 /// Runs the command with `line`, in which `REDLOCK` stands for a nested `redlock run`. Returns its
 /// standard error.
@@ -33,21 +34,18 @@ async fn a_nested_run_warns_if_an_outer_run_holds_its_name() {
         ("run x --shared -- REDLOCK x --wait 0 -- true", 75),
     ] {
         let said = said(&servers, line, status).await;
-        assert!(
-            said.contains("the outer `redlock run` holds `x`"),
-            "{line}: {said}"
-        );
+        assert!(said.contains(OUTER_RUN), "{line}: {said}");
     }
+    let said = said(&servers, "run x -- REDLOCK x --wait 4s -- true", 75).await;
+    let hints = said.lines().filter(|line| line.contains(OUTER_RUN));
+    assert_eq!(hints.count(), 2, "while it waits, and at the end: {said}");
 }
 
 #[tokio::test]
 async fn a_nested_reader_warns_if_a_writer_waits_for_the_outer_run() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let (outer, writer) = (manager(&servers), manager(&servers));
-    let _held = (
-        outer.lock_shared(["w", "x", "y"]).await.unwrap(),
-        outer.lock("z").await.unwrap(),
-    );
+    let _held = outer.lock_shared(["w", "x", "y"]).await.unwrap();
     let helpers = async {
         eventually(async || {
             outer.try_lock_shared("w").await.is_err() && outer.try_lock_shared("x").await.is_err()
@@ -57,19 +55,15 @@ async fn a_nested_reader_warns_if_a_writer_waits_for_the_outer_run() {
             ("run x --shared --if-held skip -- false", 0, 1),
             ("run x --shared --wait 100ms -- true", 75, 1),
             ("run y --shared -- true", 0, 0),
-            ("run y z --shared --if-held skip -- false", 0, 0),
-            ("run w y --shared --if-held skip -- false", 0, 0),
+            ("run w --shared --if-held skip -- false", 0, 0),
+            ("run x --shared --key-prefix other: -- true", 0, 0),
         ] {
             let mut helper = redlock(&servers, &Vec::from_iter(line.split(' ')));
             helper.env("REDLOCK_RESOURCE", "x\ny");
             let output = output(helper).await;
             assert_status(&output, status);
             let said = stderr(&output);
-            assert_eq!(
-                said.matches("the outer `redlock run` holds").count(),
-                warnings,
-                "{line}: {said}"
-            );
+            assert_eq!(said.matches(OUTER_RUN).count(), warnings, "{line}: {said}");
         }
     };
     tokio::select! {
@@ -89,6 +83,14 @@ async fn a_nested_run_that_can_get_its_lock_does_not_warn() {
     ] {
         assert_eq!(said(&servers, line, 0).await, "", "{line}");
     }
+}
+
+#[tokio::test]
+async fn a_nested_reader_that_waits_for_another_holder_is_not_told_that_it_cannot_succeed() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    command(&servers[0], &["SET", "other:x", LEFTOVER_LOCK, "PX", "700"]).await;
+    let line = "run x --shared -- REDLOCK x --shared --key-prefix other: --quiet -- true";
+    assert_eq!(said(&servers, line, 0).await, "");
 }
 
 #[tokio::test]

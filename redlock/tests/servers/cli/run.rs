@@ -364,16 +364,27 @@ async fn run_writes_json_events_to_stderr_and_leaves_stdout_to_the_job() {
 }
 
 #[tokio::test]
-async fn run_warns_if_spaces_have_turned_the_urls_of_nodes_into_lock_names() {
+async fn names_that_only_resemble_part_of_an_option_are_locked() {
     let servers = RedisServer::fleet(2).await.unwrap();
     let (one, other) = (servers[0].url(), servers[1].url());
-    for (options, warns) in [
-        (&["--nodes", &one, &other][..], true),
-        (&["--nodes", &one, "--resource", &other], false),
-        (&["--nodes", &one, "https://example.com"], false),
+    for line in [
+        &format!("run job --nodes {one} --resource {other}"),
+        &format!("run job --nodes {one} https://example.com"),
+        &format!("run job {other}"),
+        "run --wait 0 day",
+        "run job h --wait 1",
+        "run job --wait 1 --resource h",
+        "run --wait 1 job 2027",
+        "run job --wait 1s hourly",
+        "run -sr job -rother",
     ] {
-        let ran = output(script(&servers, options, "true")).await;
+        let args = Vec::from_iter(line.split(' ').chain(["--", "echo", "-shared", "1", "h"]));
+        let ran = output(redlock(&servers[..1], &args)).await;
         assert_status(&ran, 0);
-        assert_eq!(stderr(&ran).contains("with commas"), warns, "{ran:?}");
+        assert_eq!(
+            (&*stdout(&ran), &*stderr(&ran)),
+            ("-shared 1 h\n", ""),
+            "{line}"
+        );
     }
 }

@@ -4,7 +4,7 @@
 use redlock::{LockError, RestartGuard};
 use testkit::RedisServer;
 
-use crate::support::{SECOND, builder_for, command, connected, millis};
+use crate::support::{SECOND, builder_for, command, connected, long_lived, millis};
 
 /// The holder in an error. If the waiting time was over, the last error counts.
 fn holder(error: &LockError) -> Option<&str> {
@@ -58,7 +58,7 @@ async fn a_contention_error_names_the_holder_and_its_remaining_lease_time() {
 #[tokio::test]
 async fn the_holder_is_unknown_while_no_client_has_a_quorum() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
+    let redlock = long_lived(&servers).await;
     for (server, value) in servers.iter().zip(["x", "y", "z"]) {
         command(server, &["SET", "order:42", value, "PX", "600000"]).await;
     }

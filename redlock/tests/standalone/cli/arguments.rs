@@ -457,3 +457,84 @@ async fn a_cli_error_states_a_cause_shared_by_several_nodes_only_once() {
         }
     }
 }
+
+/// Requires that the command rejects `line` and says `words`. Returns the message.
+async fn assert_rejected(line: &str, words: &str) -> String {
+    let mut command = unconfigured_command(&Vec::from_iter(line.split(' ')));
+    command.env(NODES.0, NODES.1);
+    let output = output(command).await;
+    let said = stderr(&output);
+    assert_eq!(output.status.code(), Some(64), "{line}: {said}");
+    assert!(said.contains(words), "{line}: {said}");
+    assert_eq!(stdout(&output), "", "{line}");
+    said
+}
+
+#[tokio::test]
+async fn a_flag_with_one_dash_neither_prints_the_help_nor_becomes_a_name() {
+    for (line, words) in [
+        ("run job -shared -- true", "write `--shared`"),
+        (
+            "run job -restart-guard off -- true",
+            "write `--restart-guard`",
+        ),
+        ("run job -sh -- true", "pass `--help`"),
+        ("run job -hold 1h -- true", "pass `--help`"),
+        ("release job -hard", "pass `--help`"),
+    ] {
+        assert_rejected(line, words).await;
+    }
+    for line in ["-h", "run -h", "help", "help run"] {
+        let help = output(unconfigured_command(&Vec::from_iter(line.split(' ')))).await;
+        assert_status(&help, 0);
+        assert!(stdout(&help).contains("Usage:"), "{line}");
+    }
+}
+
+#[tokio::test]
+async fn a_time_with_a_space_is_rejected() {
+    for (options, meant) in [
+        ("job --at-least 1 h", "`1h`"),
+        ("--wait 2 m job", "`2m`"),
+        ("-r job --at-least=1 hour", "`1hour`"),
+        ("job --max-hold 1h 30m", "`1h30m`"),
+        ("job --ttl 5 Seconds --json", "`Seconds`"),
+        ("job --restart-guard 1 min", "`min`"),
+    ] {
+        assert_rejected(&format!("run {options} -- true"), meant).await;
+    }
+}
+
+#[tokio::test]
+async fn urls_of_nodes_that_are_separated_by_spaces_are_rejected_and_not_shown() {
+    let first = NODES.1;
+    for other in [
+        "redis://:hunter2@127.0.0.1:2",
+        "redis://:hunter2/x@127.0.0.1:2",
+        "rediss+sentinel://:hunter2@127.0.0.1:2/locks,redis://127.0.0.1:3",
+    ] {
+        for line in [
+            format!("run job --nodes {first} {other} -- true"),
+            format!("run --nodes={first} {other} job --json -- true"),
+            format!("list --nodes {first} {other}"),
+            format!("inspect --nodes {first} {other}"),
+        ] {
+            let said = assert_rejected(&line, "with commas").await;
+            assert!(!said.contains("hunter2"), "{said}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_variable_that_ignores_lost_keys_must_be_true_or_false() {
+    let mut command = unconfigured_command(&["preflight"]);
+    command
+        .env(NODES.0, NODES.1)
+        .env("REDLOCK_IGNORE_LOST_KEYS", "never");
+    let output = output(command).await;
+    assert_status(&output, 64);
+    assert!(
+        stderr(&output).contains("REDLOCK_IGNORE_LOST_KEYS: `never`"),
+        "{output:?}"
+    );
+}

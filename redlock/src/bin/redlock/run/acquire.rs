@@ -40,10 +40,10 @@ pub(crate) async fn acquire_or_skip(
 ) -> Result<Option<Guard>, FatalError> {
     let acquiring = async {
         let started = Instant::now();
-        let acquired = acquire_as_asked(redlock, target, options, output).await;
+        let acquired = acquire_as_asked(redlock, target, options).await;
         let is_unavailable = matches!(&acquired, Err(error) if error.status == UNAVAILABLE);
         if is_unavailable && wait_out_lost_keys(redlock, started.elapsed(), output).await {
-            return acquire_as_asked(redlock, target, options, output).await;
+            return acquire_as_asked(redlock, target, options).await;
         }
         acquired
     };
@@ -65,11 +65,10 @@ async fn acquire_as_asked(
     redlock: &Redlock,
     target: &LockTarget<'_>,
     options: &Run,
-    output: Output,
 ) -> Result<Option<Guard>, FatalError> {
     let acquired = match options.wait {
         _ if options.if_held == IfHeld::Skip => {
-            return acquire_unless_held(redlock, target, options, output).await;
+            return acquire_unless_held(redlock, target, options).await;
         }
         None => with_min_hold(target.waiting_request(redlock), options).await,
         Some(Wait::TryOnce) => with_min_hold(target.non_waiting_request(redlock), options).await,
@@ -260,7 +259,6 @@ async fn acquire_unless_held(
     redlock: &Redlock,
     target: &LockTarget<'_>,
     options: &Run,
-    output: Output,
 ) -> Result<Option<Guard>, FatalError> {
     let limit = match options.wait {
         None => Duration::from_secs(15),

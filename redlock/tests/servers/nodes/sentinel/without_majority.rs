@@ -1,7 +1,7 @@
 //! Without a majority of its Sentinels, a client goes on only while a replica follows the primary.
 
 use redlock::{LockError, Redlock};
-use testkit::{RedisServer, Sentinel, eventually};
+use testkit::{RedisServer, Sentinel, SentinelGroup, eventually};
 
 use crate::support::cli::{assert_status, stderr};
 use crate::support::sentinels::{three_sentinels_of, url_of};
@@ -141,9 +141,18 @@ async fn locks_stop_without_a_sentinel_majority_and_a_replica_until_either_is_ba
 }
 
 #[tokio::test]
-async fn with_a_short_list_of_sentinels_or_without_info_a_client_goes_on_without_a_replica() {
+async fn with_fewer_than_three_sentinels_or_without_info_a_client_goes_on_without_a_replica() {
     let primary = RedisServer::start().await.unwrap();
     let sentinels = three_sentinels_of(&primary).await;
+    // Sentinels find each other through the primary's channels.
+    command(
+        &primary,
+        &["ACL", "SETUSER", "default", "resetchannels", "&redlock:*"],
+    )
+    .await;
+    for sentinel in &sentinels {
+        sentinel.command("SENTINEL RESET locks").await.unwrap();
+    }
     let adding = [
         "ACL", "SETUSER", "blind", "on", ">secret", "~*", "+@all", "-info",
     ];
@@ -162,4 +171,25 @@ async fn with_a_short_list_of_sentinels_or_without_info_a_client_goes_on_without
         eventually(async || has_noticed_no_majority(redlock)).await;
         cycle(redlock).await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn a_holder_whose_only_listed_sentinel_dies_stops_renewing_after_a_failover() {
+    let group = SentinelGroup::start(1).await.unwrap();
+    let builder = unguarded().nodes([url_of(&group.sentinels[..1])]);
+    let redlock = builder.ttl(LONG_TTL).max_ttl(LONG_TTL).build().unwrap();
+    let guard = redlock.lock("held").await.unwrap();
+    group.sentinels[0].kill().await.unwrap();
+    goes_on_and_warns(&redlock).await;
+
+    // Sentinels that are cut off from the old primary promote the replica, and cannot demote it.
+    command(&group.servers[1], &["REPLICAOF", "NO", "ONE"]).await;
+    for sentinel in &group.sentinels[1..] {
+        sentinel.pause().await.unwrap();
+    }
+    eventually(async || {
+        let renewal = guard.extend(LONG_TTL).await;
+        renewal.is_err_and(|error| error.to_string().contains(CUT_OFF))
+    })
+    .await;
 }

@@ -12,7 +12,8 @@ pub(crate) struct Options {
     /// A seed, which is shown with all its events, or a range of seeds (`0..2000`), which is shown
     /// with its violations. From 1000000 on, managers have different settings and nodes have wrong
     /// clocks. From 2000000 on, counters expire and managers have wrong clocks. From 3000000 on,
-    /// rivals race for a free lock. From 4000000 on, they compete next to sick nodes.
+    /// rivals race for a free lock. From 4000000 on, they compete next to sick nodes. From 5000000
+    /// on, running nodes lose keys.
     #[arg(long, value_name = "N")]
     seed: String,
     /// The bug to plant: `quorum-over-granted`, `validity-from-reply`, `heal-before-quorum`,
@@ -21,7 +22,8 @@ pub(crate) struct Options {
     /// `writers-leave-no-mark` or `restart-guard-off`. From seed 2000000 on also
     /// `timer-leaves-floor`, `counter-hides-floor`, `counter-ends-before-timer`,
     /// `short-counter-above-mark` and `clock-ahead-raises-mark`. From seed 3000000 on also
-    /// `ties-in-step` and `ties-not-retried`, and from 4000000 on `splits-wait-in-full`.
+    /// `ties-in-step` and `ties-not-retried`, from 4000000 on `splits-wait-in-full`, and from
+    /// 5000000 on `marker-not-carried`.
     #[arg(long, value_name = "NAME")]
     bug: Option<String>,
 }

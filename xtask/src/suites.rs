@@ -9,6 +9,7 @@ pub(crate) const SHORT: &str = "\
     & not test(/::older_releases$/) \
     & not test(/::servers::(row_lock|resident_on_sqlite|resident_in_one_instance)$/) \
     & not test(/^servers::(nodes::(cluster|sentinel)|cli::failovers|service::database_hosts)::/) \
+    & not test(/^servers::(nodes|cli)::lost_keys::/) \
     & not test(/::program::demo::/) \
     & not test(/::(crontab|order_model)::|::the_documented_shell_examples_/) \
     & not test(/::an_import_of_a_large_file_|_respond_alike_to_random_requests$/) \

@@ -11,6 +11,7 @@ mod hung_nodes;
 mod inspect;
 mod list_and_watch;
 mod losses;
+mod lost_keys;
 mod max_ttl;
 mod obstacles;
 mod outputs;

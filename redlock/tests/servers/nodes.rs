@@ -9,6 +9,7 @@ mod conformance;
 mod connection_loss;
 mod crypto_provider;
 mod duplicates;
+mod lost_keys;
 mod managed_services;
 mod max_ttl;
 mod missing_commands;

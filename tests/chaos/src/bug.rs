@@ -1,7 +1,7 @@
 //! The bugs that can be planted in child processes.
 
 /// Failpoints of `redlock` and `stock`, and a bug of a client that uses another lock library.
-pub const BUGS: [&str; 30] = [
+pub const BUGS: [&str; 31] = [
     "any-cluster-trusted",
     "changes-gaps-forgotten",
     "foreign-writes-blindly",
@@ -12,6 +12,7 @@ pub const BUGS: [&str; 30] = [
     "holds-kept-when-over",
     "late-grants-kept",
     "levels-oversold",
+    "marker-not-carried",
     "one-sentinel-is-enough",
     "orders-moved-in-part",
     "quorum-over-granted",

@@ -11,6 +11,7 @@ use testkit::{
     Delivery, Direction, Mode, PATIENCE, Port, Process, Proxy, RedisServer, Reply, Restart,
 };
 
+use crate::support::accidents::{self, Rival};
 use crate::support::cli::{assert_status, stdout};
 use crate::support::full_node::fill;
 use crate::support::logins::{run_job, word_after};
@@ -269,6 +270,40 @@ async fn locks_work_again_when_the_server_behind_twemproxy_is_back() {
     .await;
     server.restart(Restart::Empty).await.unwrap();
     redlock.lock("job").await.unwrap().release().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_restart_behind_twemproxy_gives_no_second_holder() {
+    let cases = Rival::ALL.map(async |rival| {
+        let servers = RedisServer::fleet(1).await.unwrap();
+        let proxy = Twemproxy::before(&servers).await;
+        let restart = async { servers[0].restart(Restart::Empty).await.unwrap() };
+        rival.overlaps(&proxy.url(), restart).await
+    });
+    assert_eq!(join_all(cases).await, [false; 2]);
+}
+
+/// The proxy sends a lock on two names to the server of the first.
+#[tokio::test]
+async fn a_sharding_twemproxy_gives_no_name_a_second_holder() {
+    let servers = three_servers_with_the_script().await;
+    let proxy = Twemproxy::before(&servers).await;
+    let url = proxy.url();
+    assert!(accidents::client(&url).ready(PATIENCE).await);
+    let cases = (0..12).map(async |number| {
+        let names = [format!("{number}:first"), format!("9{number}:second")];
+        let connected = accidents::client(&url);
+        assert!(connected.ready(PATIENCE).await);
+        let _held = accidents::client(&url).try_lock(&names[..]).await.ok()?;
+        let waiting = connected.lock(&names[1]).wait(SECOND).await;
+        let new = accidents::client(&url).try_lock(&names[1]).await;
+        Some(waiting.is_ok() || new.is_ok())
+    });
+    let overlaps = Vec::from_iter(join_all(cases).await.into_iter().flatten());
+    assert!(
+        !overlaps.is_empty() && !overlaps.contains(&true),
+        "{overlaps:?}"
+    );
 }
 
 #[tokio::test]

@@ -26,6 +26,8 @@ pub(crate) enum How {
     KillAndForget,
     /// Its keys are deleted while it runs.
     Flush,
+    /// It evicts the keys that expire soonest, which include all locks.
+    Evict,
     /// It hangs (SIGSTOP; a container is paused).
     Stop,
     /// Its container is disconnected from the network.
@@ -48,6 +50,7 @@ impl Fault for NodeFault {
             How::KillAndReturn => "dead",
             How::KillAndForget => FORGOTTEN,
             How::Flush => "flushed",
+            How::Evict => "evicting",
             How::Stop => "hung",
             How::Disconnect => "off the network",
         };
@@ -59,6 +62,11 @@ impl Fault for NodeFault {
             match self.how {
                 How::KillAndReturn | How::KillAndForget => self.node.server.kill().await?,
                 How::Flush => drop(self.node.server.command(&["FLUSHALL"]).await?),
+                How::Evict => {
+                    let policy = ["CONFIG", "SET", "maxmemory-policy", "volatile-ttl"];
+                    self.node.server.command(&policy).await?;
+                    self.node.server.evict().await?;
+                }
                 How::Stop => self.node.server.pause().await?,
                 How::Disconnect => self.node.server.disconnect().await?,
             }
@@ -71,7 +79,7 @@ impl Fault for NodeFault {
             match self.how {
                 How::KillAndReturn => self.node.server.restart(Restart::WithData).await?,
                 How::KillAndForget => self.node.server.restart(Restart::Empty).await?,
-                How::Flush => {}
+                How::Flush | How::Evict => {}
                 How::Stop => self.node.server.resume().await?,
                 How::Disconnect => self.node.server.connect().await?,
             }
@@ -92,31 +100,52 @@ impl Fault for NodeFault {
 /// The name of a [`QuorumLoss`].
 pub(crate) const NO_QUORUM: &str = "lock nodes without a quorum";
 
-/// A majority of the lock nodes fails: the first one hangs, and the others are dead.
+/// A majority of the lock nodes fails at the same moment.
 #[derive(Debug)]
-pub(crate) struct QuorumLoss(Vec<NodeFault>);
+pub(crate) struct QuorumLoss {
+    name: &'static str,
+    faults: Vec<NodeFault>,
+}
 
 impl QuorumLoss {
+    /// The first node hangs, and the others are dead.
     pub(crate) fn new(nodes: &[Arc<Node>]) -> Self {
         let hows = iter::once(How::Stop).chain(iter::repeat(How::KillAndReturn));
+        Self::of(NO_QUORUM, nodes, hows)
+    }
+
+    /// The nodes keep running, but lose their keys in this way.
+    pub(crate) fn of_keys(nodes: &[Arc<Node>], how: How) -> Self {
+        let name = if how == How::Evict {
+            "a majority evicts keys"
+        } else {
+            "a majority is flushed"
+        };
+        Self::of(name, nodes, iter::repeat(how))
+    }
+
+    fn of(name: &'static str, nodes: &[Arc<Node>], hows: impl Iterator<Item = How>) -> Self {
         let majority = nodes[..=nodes.len() / 2].iter().cloned();
         let faults = majority
             .zip(hows)
             .map(|(node, how)| NodeFault { node, how });
-        Self(faults.collect())
+        Self {
+            name,
+            faults: faults.collect(),
+        }
     }
 }
 
 impl Fault for QuorumLoss {
     fn name(&self) -> String {
-        NO_QUORUM.to_owned()
+        self.name.to_owned()
     }
 
     fn inject(&self) -> BoxFuture<'_, anyhow::Result<()>> {
-        Box::pin(try_join_all(self.0.iter().map(Fault::inject)).map_ok(drop))
+        Box::pin(try_join_all(self.faults.iter().map(Fault::inject)).map_ok(drop))
     }
 
     fn undo(&self) -> BoxFuture<'_, anyhow::Result<()>> {
-        Box::pin(try_join_all(self.0.iter().map(Fault::undo)).map_ok(drop))
+        Box::pin(try_join_all(self.faults.iter().map(Fault::undo)).map_ok(drop))
     }
 }

@@ -20,6 +20,13 @@ async fn chaos_catches_lease_validity_counted_from_the_reply() {
     .await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn chaos_catches_locks_that_do_not_carry_the_marker() {
+    for scenario in ["lock-lost-keys", "lock-lost-keys-alone"] {
+        caught("marker-not-carried", scenario, "no two valid guards").await;
+    }
+}
+
 /// Runs the first episode of `lock-sentinel`: a planned failover beside a stale Sentinel.
 async fn makes_two_guards_at_a_failover(bug: &str) {
     caught_within(SHORT, 8, (bug, "lock-sentinel", "no two valid guards")).await;

@@ -7,6 +7,8 @@ use crate::{containers, timed};
 scenarios! {
     lock_killed: "lock-killed",
     lock_forgetful: "lock-forgetful",
+    lock_lost_keys: "lock-lost-keys",
+    lock_lost_keys_alone: "lock-lost-keys-alone",
     lock_hung: "lock-hung",
     lock_shared: "lock-shared",
     lock_majority: "lock-majority",

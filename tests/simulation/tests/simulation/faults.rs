@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use redlock::{SimLink, SimNode};
 use tokio::time::{Instant, sleep};
 
-use crate::plan::{DRIFT, Plan, millis};
+use crate::plan::{DRIFT, Kind, Plan, millis};
 use crate::record::Record;
 
 /// The nodes, and the networks of all managers to each of them.
@@ -26,6 +26,14 @@ pub(crate) async fn faults(
 ) {
     while Instant::now() < end {
         sleep(rng.random_range(plan.quiet.clone())).await;
+        if plan.kind == Kind::Losses && rng.random_bool(0.6) {
+            for (number, node) in fleet.nodes.iter().enumerate() {
+                if rng.random_bool(0.6) {
+                    lose_keys(record, number, node, &mut rng);
+                }
+            }
+            continue;
+        }
         let node = rng.random_range(0..plan.nodes);
         let lasts = if rng.random_bool(0.5) {
             millis(rng.random_range(5..100))
@@ -42,6 +50,19 @@ pub(crate) async fn faults(
                 fleet.nodes[node].set_clock_rate(rate);
             }
         }
+    }
+}
+
+/// Flushes a node, or lets it evict the key that most clients want.
+pub(crate) fn lose_keys(record: &Record, number: usize, node: &SimNode, rng: &mut StdRng) {
+    if rng.random() {
+        record.met("flush");
+        record.note(format!("node {number} is flushed"));
+        node.flush();
+    } else {
+        record.met("eviction");
+        record.note(format!("node {number} evicts a"));
+        node.evict("a");
     }
 }
 

@@ -28,7 +28,7 @@ mod world;
 use std::ops::Range;
 use std::process::Command;
 
-use plan::{MIXED, Plan, RESTING, RIVALS, SICK};
+use plan::{LOSSES, MIXED, Plan, RESTING, RIVALS, SICK};
 use record::Report;
 use world::run;
 
@@ -37,6 +37,7 @@ const SEEDS: u64 = 2_000;
 const SHARE: u64 = SEEDS / 4;
 /// These worlds take much longer, so a normal run has fewer of them.
 const SICK_SEEDS: Range<u64> = SICK..SICK + 40;
+const LOSSES_SEEDS: Range<u64> = LOSSES..LOSSES + 200;
 
 /// The planted bug of this process.
 fn bug() -> Option<String> {
@@ -120,6 +121,14 @@ fn managers_of_any_settings_never_hold_two_valid_leases() {
             report.met
         );
     }
+}
+
+#[test]
+fn lock_invariants_hold_while_running_nodes_lose_keys() {
+    let report = run_all(LOSSES_SEEDS);
+    insist(&report);
+    let wanted = ["acquisition", "eviction", "flush", "heal", "quarantine"];
+    assert_eq!(report.met.missing(&wanted), [""; 0]);
 }
 
 #[test]
@@ -234,6 +243,11 @@ fn the_simulation_catches_late_grants_that_are_not_released() {
 #[test]
 fn the_simulation_catches_restarted_nodes_that_vote_too_early() {
     caught("restart-guard-off", "valid at the same time");
+}
+
+#[test]
+fn the_simulation_catches_locks_that_do_not_carry_the_marker() {
+    caught_among(LOSSES_SEEDS, "marker-not-carried", "valid at the same time");
 }
 
 #[test]

@@ -8,6 +8,7 @@ use rand::rngs::StdRng;
 use redlock::{Guard, Redlock, SimNode};
 use tokio::time::{sleep, timeout};
 
+use crate::faults::lose_keys;
 use crate::plan::{Plan, millis};
 use crate::record::Record;
 use crate::world::{manager, nodes};
@@ -20,8 +21,8 @@ const NEWCOMERS: usize = 3;
 /// Longer than the quarantine of any node.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// One manager holds a lease, and all nodes but the first restart. The other managers ask for the
-/// lock until the lease ends.
+/// One manager holds a lease, and all nodes but the first restart or lose keys. The other managers
+/// ask for the lock until the lease ends.
 ///
 /// The first node stays up, because managers tell each other their `max_ttl` through the nodes.
 pub(crate) async fn world(plan: &Plan, record: &Record) {
@@ -64,9 +65,12 @@ pub(crate) async fn world(plan: &Plan, record: &Record) {
 }
 
 /// Restarts a node, usually empty. Its wall clock may be wrong, and may be set right after the
-/// start.
+/// start. Some nodes keep running, and only lose keys.
 async fn restart(record: &Record, number: usize, node: &SimNode, mut rng: StdRng) {
     sleep(millis(rng.random_range(0..500))).await;
+    if rng.random_bool(0.25) {
+        return lose_keys(record, number, node, &mut rng);
+    }
     node.stop();
     sleep(millis(rng.random_range(5..100))).await;
     let keeps = rng.random_bool(0.1);

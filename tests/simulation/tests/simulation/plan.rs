@@ -22,6 +22,9 @@ pub(crate) const RIVALS: u64 = 3_000_000;
 /// From this seed on rivals compete next to a sick minority of the nodes.
 pub(crate) const SICK: u64 = 4_000_000;
 
+/// From this seed on nodes are flushed and evict keys while they run.
+pub(crate) const LOSSES: u64 = 5_000_000;
+
 /// The kinds of worlds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -34,6 +37,8 @@ pub(crate) enum Kind {
     Rivals,
     /// Managers have the default node timeout. `sick.rs` runs these worlds.
     Sick,
+    /// The usual world, in which running nodes also lose keys.
+    Losses,
 }
 
 /// The settings of a world.
@@ -91,13 +96,23 @@ impl Plan {
                 ttl: millis(4_000),
                 ..plan
             },
-            SICK.. => Self {
+            SICK..LOSSES => Self {
                 kind: Kind::Sick,
                 nodes: [3, 5][plan.rng(1).random_range(0..2)],
                 managers: 4,
                 ttl: millis(10_000),
                 latency: millis(1),
                 loss: 0.0,
+                ..plan
+            },
+            LOSSES.. => Self {
+                kind: Kind::Losses,
+                nodes: [1, 3, 5][plan.rng(1).random_range(0..3)],
+                amnesia: true,
+                restart_guard: RestartGuard::MaxTtl,
+                // Leave time for locks between the restart guards.
+                round: millis(8_000),
+                quiet: millis(500)..=millis(4_000),
                 ..plan
             },
         }

@@ -26,7 +26,7 @@ const REST: Duration = Duration::from_secs(3);
 /// Runs the world of `plan`.
 pub(crate) fn run(plan: &Plan) -> Report {
     match plan.kind {
-        Kind::Usual => run_with(plan, world),
+        Kind::Usual | Kind::Losses => run_with(plan, world),
         Kind::Mixed => run_with(plan, mixed::world),
         Kind::Resting => run_with(plan, resting::world),
         Kind::Rivals => run_with(plan, rivals::world),

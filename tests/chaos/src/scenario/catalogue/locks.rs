@@ -13,7 +13,7 @@ use crate::client::Habits;
 use crate::faults::client::{How as MemberHow, MemberFault};
 use crate::faults::clock::{self, ClockFault, Push};
 use crate::faults::link::{LinkFault, Trouble};
-use crate::faults::node::{How, Node, NodeFault};
+use crate::faults::node::{How, Node, NodeFault, QuorumLoss};
 use crate::invariants::Invariant::{self, Exclusion, Recovery, StaleWrites, Tokens, Writers};
 use crate::plan::Choice;
 
@@ -84,6 +84,26 @@ fn scenario(name: &'static str, about: &'static str, stage: LockStage) -> Scenar
     }
 }
 
+/// Six clients on this many `nodes`. Some sections are long, so that a loss finds a lock held.
+fn losing_keys(name: &'static str, about: &'static str, nodes: usize) -> Scenario {
+    let stage = LockStage {
+        nodes,
+        clients: 6,
+        keys: 4,
+        habits: Habits {
+            to_the_end: 30,
+            several: 0,
+            ..HABITS
+        },
+        lanes: 1,
+        ..stage(lost_keys)
+    };
+    Scenario {
+        length: Duration::from_secs(12),
+        ..scenario(name, about, stage)
+    }
+}
+
 pub(super) fn all() -> Vec<Scenario> {
     let wait = Duration::from_secs(1);
     vec![
@@ -102,6 +122,16 @@ pub(super) fn all() -> Vec<Scenario> {
                 lanes: 1,
                 ..stage(forgetful)
             },
+        ),
+        losing_keys(
+            "lock-lost-keys",
+            "two of three nodes are flushed or evict keys",
+            3,
+        ),
+        losing_keys(
+            "lock-lost-keys-alone",
+            "the only node is flushed or evicts keys",
+            1,
         ),
         scenario(
             "lock-hung",
@@ -245,6 +275,19 @@ fn killed(world: &LockWorld) -> Vec<Choice> {
 
 fn forgetful(world: &LockWorld) -> Vec<Choice> {
     vec![nodes(world, 10..=800, How::KillAndForget)]
+}
+
+/// Each loss is followed by a restart guard, so the next one waits until locks are granted again.
+fn lost_keys(world: &LockWorld) -> Vec<Choice> {
+    let loss = |how| {
+        let nodes = world.nodes.nodes.clone();
+        Choice::new(3_300..=3_800, nodes.len(), move |first| {
+            let mut nodes = nodes.clone();
+            nodes.rotate_left(first);
+            QuorumLoss::of_keys(&nodes, how)
+        })
+    };
+    vec![loss(How::Flush), loss(How::Evict)]
 }
 
 fn hung(world: &LockWorld) -> Vec<Choice> {

@@ -4,7 +4,8 @@
 //! The database can: each row stores the largest fencing token so far, and rejects smaller ones. A
 //! new holder first *claims* the row with its token, and then reads it. Otherwise it could read a
 //! value that an older holder is about to overwrite. The read checks the token too, so it cannot
-//! return an old value from a replica. The pool commits each statement by itself.
+//! return an old value from a replica. A claim protects only its own row, so a holder that reads
+//! and then changes several rows must claim each. The pool commits each statement by itself.
 //!
 //! Run it with `DATABASE_URL=mysql://user:password@host/database cargo run -p examples --example
 //! fenced_write`. Without this variable it starts a database server, and without `REDLOCK_NODES`

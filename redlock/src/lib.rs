@@ -139,6 +139,7 @@ pub mod safety {}
 /// [command]: crate::command
 /// [glossary]: crate#the-algorithm-and-its-terms
 /// [operating]: crate::operating
+/// [lost-counters]: crate::safety#lost-counters
 /// [other-nodes]: crate::operating#other-kinds-of-node
 /// [reference]: crate::reference
 #[cfg_attr(doc, doc = include_str!("../docs/guide.md"))]

@@ -2,6 +2,7 @@
 //! their statements. It is tested here because these tests have all three databases.
 
 mod holder;
+mod shared_credit;
 
 use macro_rules_attribute::apply;
 use testkit::documents::Document;
@@ -192,9 +193,10 @@ async fn the_fencing_recipe_loses_no_update_even_next_to_the_released_ones(backe
         let text = Document::read(page).text.replace('\n', " ");
         assert!(text.contains("in autocommit mode"), "{page}");
         assert!(
-            text.contains("roll it back if the write finds no row"),
+            text.contains("roll it back if a write finds no row"),
             "{page}"
         );
+        assert!(text.contains("Release the lock after the commit"), "{page}");
     }
 }
 

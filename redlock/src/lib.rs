@@ -38,10 +38,10 @@
 //! is already there. Then read and write only if the stored token is still yours, as [the
 //! guide](guide#fencing) shows.
 //!
-//! A node that restarts may have forgotten a lease that is still valid, so it does not *vote*, or
-//! count towards a quorum, until the longest possible lease has expired. This is the *restart
-//! guard* (see [`RestartGuard`]). By default, freshly started nodes grant no locks for about 11 s.
-//! During that time, `lock` waits and `try_lock` returns an error.
+//! A node that restarts or loses keys may have forgotten a lease that is still valid, so it does
+//! not *vote*, or count towards a quorum, until the longest possible lease has expired. This is the
+//! *restart guard* (see [`RestartGuard`]). By default, freshly started nodes grant no locks for
+//! about 11 s. During that time, `lock` waits and `try_lock` returns an error.
 //!
 //! See [`safety`] for what is guaranteed, under which assumptions, and what is not.
 //!

@@ -132,9 +132,10 @@ impl Builder {
 
     /// Sets the longest lease that any client of these nodes may take. The default is 10 s.
     ///
-    /// No ttl may exceed this value, and a restarted node is kept from voting for this long. Use
-    /// the same value in all your clients, because a client can only learn of another's longer
-    /// value while the nodes remember it. Otherwise a restart can give a lock two holders.
+    /// No ttl may exceed this value, and a node that has restarted or lost keys is kept from voting
+    /// for this long. Use the same value in all your clients, because a client can only learn
+    /// of another's longer value while the nodes remember it. Otherwise a restart can give a
+    /// lock two holders.
     pub fn max_ttl(mut self, max_ttl: Duration) -> Self {
         self.limits.max_ttl = max_ttl;
         self

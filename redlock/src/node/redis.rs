@@ -59,11 +59,11 @@ use crate::rng::Rng;
 ///
 /// You need Redis 6.2 or Valkey, and a user with the permissions listed under "Passwords and
 /// permissions" in [`crate::operating`]. If you use a key prefix, you can replace `~*` with a
-/// pattern for that prefix plus `~redlock:*`. Locks work without `+info`, but restarts then go
-/// undetected, so a restarted server votes immediately. The node logs a warning in that case.
+/// pattern for that prefix plus `~redlock:*`. Locks work without `+info`, but evictions and
+/// failovers then go undetected. The node logs a warning in that case.
 ///
-/// A Redis Cluster with a single shard works like a plain server, except that all the names in one
-/// lock must share a hash tag.
+/// A Redis Cluster with a single shard works like a plain server, except that it does not reveal
+/// lost keys, and all the names in one lock must share a hash tag.
 ///
 /// # If your program already uses Redis
 ///
@@ -216,9 +216,9 @@ impl RedisNode {
     /// Creates a node that calls `find` for a new client before each connection, for example to
     /// pick up a rotating password. `find` may block, and at most four calls to it run at a time.
     ///
-    /// If the server behind a factory fails over, locks that the new primary has not received can
-    /// be lost, and the restart guard cannot detect that in time (see [`safety`](crate::safety)).
-    /// For Sentinel, use a `redis+sentinel://` URL instead, which is safe across a failover.
+    /// If the server behind a factory fails over, a holder can keep renewing on the old primary
+    /// while the new one grants its lock (see [`safety`](crate::safety)). For Sentinel, use a
+    /// `redis+sentinel://` URL instead, which is safe across a failover.
     pub fn from_client_factory<F, R>(name: impl Into<String>, find: F) -> Self
     where
         F: Fn() -> R + Send + Sync + 'static,

@@ -1,5 +1,7 @@
 //! Readiness while lock nodes and the database fail.
 
+use std::time::Duration;
+
 use serde_json::json;
 use testkit::{RedisServer, SqlServer, eventually};
 
@@ -65,6 +67,30 @@ async fn an_instance_sells_while_lock_nodes_are_quarantined_and_reports_the_wait
     assert_eq!(degraded.ok()["status"], "degraded");
     client.make(1, 1).await;
     client.change(1, "lock", json!({"quantity": 1})).await.ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_stays_ready_while_its_lock_node_keeps_evicting() {
+    let nodes = RedisServer::fleet(1).await.unwrap();
+    let policy = ["CONFIG", "SET", "maxmemory-policy", "volatile-ttl"];
+    nodes[0].command(&policy).await.unwrap();
+    let Running { client, .. } = &start_with_nodes(&nodes, "2").await;
+    let evicting = async {
+        loop {
+            nodes[0].evict().await.unwrap();
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let selling = async {
+        client.until_readyz_contains(READY).await;
+        client.make(1, 1).await;
+        client.change(1, "lock", json!({"quantity": 1})).await.ok();
+        client.until_readyz_contains(READY).await;
+    };
+    tokio::select! {
+        () = evicting => {}
+        () = selling => {}
+    }
 }
 
 /// The nodes answer, and refuse every lock.

@@ -47,7 +47,7 @@ pub(crate) async fn world(plan: &Plan, record: &Record) {
         let mut part = || plan.rng(rng.random());
         let restarts: Vec<_> = (1..)
             .zip(&nodes[1..])
-            .map(|(number, node)| restart(record, number, node, part()))
+            .map(|(number, node)| restart(plan, record, number, node, part()))
             .collect();
         let others = there
             .iter()
@@ -66,9 +66,9 @@ pub(crate) async fn world(plan: &Plan, record: &Record) {
 
 /// Restarts a node, usually empty. Its wall clock may be wrong, and may be set right after the
 /// start. Some nodes keep running, and only lose keys.
-async fn restart(record: &Record, number: usize, node: &SimNode, mut rng: StdRng) {
+async fn restart(plan: &Plan, record: &Record, number: usize, node: &SimNode, mut rng: StdRng) {
     sleep(millis(rng.random_range(0..500))).await;
-    if rng.random_bool(0.25) {
+    if !plan.ignores_lost_keys() && rng.random() {
         return lose_keys(record, number, node, &mut rng);
     }
     node.stop();

@@ -163,6 +163,12 @@ impl Plan {
         )
     }
 
+    /// Whether managers do without the marker. It also reveals restarts, so it would hide mistakes
+    /// in the rules for the uptime.
+    pub(crate) fn ignores_lost_keys(&self) -> bool {
+        self.kind == Kind::Mixed && self.seed.is_multiple_of(2)
+    }
+
     /// How many seconds the wall clock of a manager is ahead. The first manager's clock is right.
     pub(crate) fn clock_error(&self, manager: u64) -> i64 {
         const HOUR: i64 = 3_600;

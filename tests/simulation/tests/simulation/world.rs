@@ -119,6 +119,7 @@ pub(crate) fn manager(
         .max_ttl(max_ttl)
         .drift_factor(DRIFT)
         .restart_guard(plan.restart_guard)
+        .ignore_lost_keys(plan.ignores_lost_keys())
         .owner(format!("manager-{number}"))
         .simulation(seed)
         .wrong_clock(plan.clock_error(number));

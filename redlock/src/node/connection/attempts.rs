@@ -37,9 +37,9 @@ impl<S: Session + 'static> ConnectAttempts<S> {
         }
     }
 
-    /// Makes one attempt to connect. Returns the first
-    /// connection that comes up, whether from this attempt, the slow attempt or `spares`. If none
-    /// is up after `limit`, the error names the slowest step.
+    /// Makes one attempt to connect. Returns the first connection that comes up, whether from this
+    /// attempt, the slow attempt or `spares`. If none is up after `limit`, the error names the
+    /// slowest step.
     pub(super) async fn connect(
         &mut self,
         spares: &mut SpareConnections<S>,

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use redis::{Cmd, RedisWrite as _};
 
-use super::permissions::PROBE_KEY;
 use super::script::SCRIPT;
 use crate::node::connection::PendingRequest;
 use crate::node::marker::{Comparison, ExpectedMarker};
@@ -31,6 +30,9 @@ const CODE_QUIET_RELEASE: u8 = b'q';
 ///
 /// NOTE: they must be in two slots, so that even a cluster of one shard rejects them.
 const FLOOR_KEYS: [&str; 2] = ["redlock:fence:floor", "redlock:fence:timer"];
+
+/// A key that never exists, because no lock name has it as its counter.
+pub(super) const PROBE_KEY: &str = "redlock:fence:";
 
 /// Returns the key of the marker in `database`. The number is part of the name, so that `SWAPDB`
 /// leaves the database without its marker.

@@ -7,13 +7,10 @@
 use futures_util::future::join_all;
 use redis::{Cmd, Value};
 
-use super::call;
+use super::call::{self, PROBE_KEY};
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{Call, CallError};
 use crate::node::floor::LongCountersReason;
-
-/// A key that never exists, because no lock name has it as its counter.
-pub(super) const PROBE_KEY: &str = "redlock:fence:";
 
 /// The commands that a lock needs, with arguments that change nothing.
 const PROBE_COMMANDS: [(&str, &[&str]); 5] = [

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use super::server::Server;
 use crate::node::marker::{Comparison, EvictionPolicy, ExpectedMarker, Marker};
 
 /// A node's marker, and what the node remembers of its losses.
@@ -13,6 +12,7 @@ pub(super) struct SimMarker {
     written: u64,
     /// Whether the node has been flushed or has evicted a key since it started.
     has_lost_keys: bool,
+    starts: u64,
     evictions: u64,
 }
 
@@ -26,6 +26,7 @@ struct StoredMarker {
 
 impl SimMarker {
     pub(super) fn note_start(&mut self) {
+        self.starts += 1;
         self.has_lost_keys = false;
     }
 
@@ -47,17 +48,18 @@ impl SimMarker {
                 && (expected.comparison == Comparison::Value || !has_evicted)
         })
     }
-}
 
-impl Server {
-    /// Returns the marker, after replacing it if it is stale.
-    pub(super) fn check_marker(&mut self, has_seen_marker: bool) -> Marker {
-        let now = self.now();
-        let mut age = Duration::from_secs(u64::try_from(self.uptime()).unwrap_or_default());
-        let state = &mut self.marker;
-        if let Some(stored) = &state.stored {
+    /// Returns the marker, after replacing it if it is stale. `now` is the node's time.
+    pub(super) fn check(
+        &mut self,
+        now: Duration,
+        uptime: Duration,
+        has_seen_marker: bool,
+    ) -> Marker {
+        let mut age = uptime;
+        if let Some(stored) = &self.stored {
             let stored_age = stored.marker.age.saturating_add(now - stored.written_at);
-            if stored.starts == self.starts && stored.evictions == state.evictions {
+            if stored.starts == self.starts && stored.evictions == self.evictions {
                 return Marker {
                     age: stored_age,
                     ..stored.marker.clone()
@@ -65,21 +67,21 @@ impl Server {
             }
             age = age.min(stored_age);
         }
-        if has_seen_marker || state.has_lost_keys {
+        if has_seen_marker || self.has_lost_keys {
             age = Duration::ZERO;
         }
-        state.written += 1;
+        self.written += 1;
         let marker = Marker {
-            value: state.written.to_be_bytes().into(),
+            value: self.written.to_be_bytes().into(),
             age,
             // A test may evict a key at any time.
             policy: EvictionPolicy::MayEvict,
         };
-        state.stored = Some(StoredMarker {
+        self.stored = Some(StoredMarker {
             marker: marker.clone(),
             written_at: now,
             starts: self.starts,
-            evictions: state.evictions,
+            evictions: self.evictions,
         });
         marker
     }

@@ -11,7 +11,7 @@ use super::counters::{CounterTtl, Counters};
 use super::marker::SimMarker;
 use crate::clock::Clock;
 use crate::error::NodeError;
-use crate::node::{NodeInfo, Reply, Request};
+use crate::node::{Marker, NodeInfo, Reply, Request};
 use crate::protocol::fencing::{FencingToken, counter_key, raised_counter};
 use crate::protocol::limits::{millis_rounded_up, reported_max_ttl_lifetime};
 use crate::protocol::resource::Claim;
@@ -174,6 +174,12 @@ impl Server {
         if self.keys.remove(key).is_some() {
             self.marker.note_eviction();
         }
+    }
+
+    pub(super) fn check_marker(&mut self, has_seen_marker: bool) -> Marker {
+        let uptime = Duration::from_secs(u64::try_from(self.uptime()).unwrap_or_default());
+        let now = self.now();
+        self.marker.check(now, uptime, has_seen_marker)
     }
 
     pub(super) fn now(&mut self) -> Duration {

@@ -67,7 +67,7 @@ fn is_printable(text: &str) -> bool {
 
 /// Returns the owner in a lock's `value`, or the whole value if another kind of client has set it.
 pub(crate) fn owner_of(value: &[u8]) -> String {
-    let Some(owner) = strip_random_suffix(value) else {
+    let Some(owner) = strip_random_suffix(value).filter(|owner| !owner.is_empty()) else {
         return truncate_with_reported_length(&value.escape_ascii().to_string(), value.len());
     };
     let owner = owner
@@ -114,7 +114,7 @@ fn strip_random_suffix(value: &[u8]) -> Option<&[u8]> {
             .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(byte))
     };
     match own {
-        Some((owner, [b':', random @ ..])) if !owner.is_empty() && is_random(random) => Some(owner),
+        Some((owner, [b':', random @ ..])) if is_random(random) => Some(owner),
         _ => None,
     }
 }

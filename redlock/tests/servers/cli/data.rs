@@ -129,6 +129,15 @@ async fn a_cache_entry_under_the_name_of_a_lock_is_neither_shown_nor_taken_for_a
     }
 }
 
+/// Under cron, `--owner "$HOSTNAME"` is empty.
+#[tokio::test]
+async fn a_lock_that_an_empty_owner_keeps_for_an_hour_is_not_taken_for_data() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let options = ["--owner", "", "--at-least", "1h", "--if-held", "skip"];
+    assert_status(&output(script(&servers, &options, "true")).await, 0);
+    assert_status(&output(script(&servers, &options, "exit 3")).await, 0);
+}
+
 #[tokio::test]
 async fn run_waits_for_a_long_lock_of_another_library_and_skips_one_within_max_ttl() {
     let servers = RedisServer::fleet(1).await.unwrap();

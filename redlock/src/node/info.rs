@@ -76,7 +76,7 @@ impl NodeInfo {
     }
 
     /// Returns what an operator should change. `info` is `None` if the user may not run `INFO`, and
-    /// `max_ttl` is the client's own. A node that `has_marker` reveals its restarts without `INFO`.
+    /// `max_ttl` is the client's own. A node that `has_marker` gets the marker's warning instead.
     pub(crate) fn problems(
         info: Option<&Self>,
         max_ttl: Duration,

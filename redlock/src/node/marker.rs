@@ -21,8 +21,8 @@ const FORBIDDEN_KEY_WARNING: &str = "the key redlock:fence:marker:… is not per
     an eviction or a failover can give a lock two holders; allow `~redlock:*`";
 const SLOTS_WARNING: &str = "the node has hash slots, so the client cannot detect lost keys, and a \
     flush, an eviction or a failover can give a lock two holders";
-const NO_FACTS_WARNING: &str = "INFO is not permitted in scripts, so an eviction or a failover can \
-    give a lock two holders";
+const NO_FACTS_WARNING: &str = "INFO is not permitted in scripts, so an eviction, a failover or a \
+    restart from a snapshot can give a lock two holders";
 
 /// A node's marker, as a check has found or written it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub(crate) enum Comparison {
     Value,
     /// Also the number of evicted keys.
     Evictions,
-    /// Also every other fact that can change while a connection stays open.
+    /// Also the other facts. Behind a proxy, even `run_id` can change on an open connection.
     Facts,
 }
 

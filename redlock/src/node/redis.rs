@@ -59,8 +59,8 @@ use crate::rng::Rng;
 ///
 /// You need Redis 6.2 or Valkey, and a user with the permissions listed under "Passwords and
 /// permissions" in [`crate::operating`]. If you use a key prefix, you can replace `~*` with a
-/// pattern for that prefix plus `~redlock:*`. Locks work without `+info`, but evictions and
-/// failovers then go undetected. The node logs a warning in that case.
+/// pattern for that prefix plus `~redlock:*`. Locks work without `+info`, but evictions,
+/// failovers and restarts from a snapshot then go undetected. The node logs a warning in that case.
 ///
 /// A Redis Cluster with a single shard works like a plain server, except that it does not reveal
 /// lost keys, and all the names in one lock must share a hash tag.

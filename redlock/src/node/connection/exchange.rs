@@ -433,8 +433,9 @@ impl PostponedReleases {
 
 fn time_until_next_info(state: &SharedState) -> Duration {
     let eligibility = &state.known.lock().eligibility;
-    let failure = eligibility.marker.failure();
-    if failure.is_some_and(|failure| !failure.is_lasting()) {
+    // Do not hurry on a replica, where each check ends the connection.
+    let is_passing = |error: &NodeError| !error.is_lasting() && *error.cause() != Cause::Replica;
+    if eligibility.marker.failure().is_some_and(is_passing) {
         return MIN_INFO_INTERVAL;
     }
     let remaining = eligibility.restart_guard_remaining();

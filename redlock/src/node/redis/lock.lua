@@ -68,7 +68,7 @@
 --
 --   marker     the marker on the node
 --   evictions  also the number of evicted keys
---   facts      also the latest promotion
+--   facts      also the latest restart and promotion
 --
 -- KEYS
 --
@@ -135,6 +135,7 @@ if comparison == 'marker' or comparison == 'evictions' or comparison == 'facts' 
   if try('GET', KEYS[#KEYS - (ARGV[2] == '' and 0 or 2)]) ~= marker
     or comparison ~= 'marker' and lacks_fact(marker, info_line('stats', 'evicted_keys'))
     or comparison == 'facts' and lacks_fact(marker, info_line('replication', 'master_replid2'))
+    or comparison == 'facts' and lacks_fact(marker, info_line('server', 'run_id'))
   then
     return { err = 'STALEMARKER the node may have lost keys' }
   end
@@ -542,6 +543,16 @@ local function rare_operations()
     return stored
   end
 
+  -- Makes the markers stale that SWAPDB has moved to other databases, because another swap could
+  -- bring one back without the locks that followed it. Leaves a different database selected.
+  local function void_swapped_markers(key, current, swaps)
+    for database in try('INFO', 'keyspace'):gmatch('\ndb(%d+)') do
+      if try('SELECT', database).ok and try('GET', key) ~= current then
+        try('SET', key, swaps, 'XX')
+      end
+    end
+  end
+
   -- Replaces the marker if it is stale. Returns its value, its age, and the line of INFO with the
   -- eviction policy, which is false if INFO is not permitted.
   local function check_marker(first, _, _, nonce, has_seen_marker)
@@ -555,12 +566,12 @@ local function rare_operations()
     if type(marker) ~= 'string' or left < 0 or age < 0
       or lacks_fact(marker, run) or lacks_fact(marker, promotion) or lacks_fact(marker, evictions)
     then
+      local stale, swaps = marker, info_line('commandstats', 'cmdstat_swapdb')
       -- A server that shows no sign of a loss has kept its keys since it started. Backdate its
       -- marker, so that its first lock need not wait.
       local uptime = has_seen_marker == '0' and evictions == 'evicted_keys:0' and not promotion
-        and not info_line('commandstats', 'cmdstat_flushall')
+        and not swaps and not info_line('commandstats', 'cmdstat_flushall')
         and not info_line('commandstats', 'cmdstat_flushdb')
-        and not info_line('commandstats', 'cmdstat_swapdb')
         and info_line('server', 'uptime_in_seconds')
       local seconds = uptime and uptime:match(':(%d+)') or 0
       age = math.max(math.min(1000 * seconds, age, MAX_BACKDATING), 0)
@@ -568,6 +579,11 @@ local function rare_operations()
       -- Start with DEL, so that a full node accepts the SET that follows.
       call('DEL', key)
       call('SET', key, marker, 'PX', string.format('%.0f', MARKER_TTL - age))
+      -- Void them only once for each swap. Behind a proxy that chooses the database, markers in use
+      -- can share a name, and would otherwise keep voiding each other.
+      if swaps and stale ~= swaps then
+        void_swapped_markers(key, marker, swaps)
+      end
     end
     return { marker, age, evictions and (info_line('memory', 'maxmemory_policy') or '') or false }
   end

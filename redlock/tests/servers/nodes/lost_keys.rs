@@ -77,8 +77,10 @@ async fn locks_go_on_while_a_neighbour_flushes_or_swaps_other_databases() {
     let url = server.url() + "/3";
     let connected = client(&url);
     locks_at_once(&connected).await;
-    for accident in [&["FLUSHDB"][..], &["SWAPDB", "0", "1"]] {
-        command(&server, accident).await;
+    for accident in ["FLUSHDB", "SWAPDB 0 1", "SWAPDB 0 1"] {
+        command(&server, &Vec::from_iter(accident.split(' '))).await;
+        // The neighbour's own locks replace the marker in its database.
+        warm_up(&client(&server.url())).await;
         locks_at_once(&connected).await;
         locks_at_once(&client(&url)).await;
     }
@@ -99,6 +101,21 @@ async fn a_database_that_is_swapped_with_another_ones_locks_does_not_vote() {
 }
 
 #[tokio::test]
+async fn a_database_that_is_swapped_back_does_not_vote() {
+    let server = aged_server().await;
+    let url = user(&server, &rules_of_the_guide()).await;
+    locks_at_once(&client(&url)).await;
+    for _ in 0..3 {
+        command(&server, &["SWAPDB", "0", "1"]).await;
+        let redlock = client(&url);
+        let error = redlock.try_lock("job").await.unwrap_err();
+        assert!(error.to_string().contains("may have lost keys"), "{error}");
+        redlock.lock("job").await.unwrap().release().await.unwrap();
+        locks_at_once(&client(&url)).await;
+    }
+}
+
+#[tokio::test]
 async fn users_with_and_without_info_settle_on_one_marker() {
     let server = aged_server().await;
     let without_info = user(&server, &["~*", "&*", "+@all", "-info"]).await;
@@ -115,7 +132,7 @@ async fn users_with_and_without_info_settle_on_one_marker() {
     assert_eq!(marker(&server).await, settled);
     let warnings = clients[0].preflight().await.warnings.join("\n");
     assert!(
-        warnings.contains("INFO is not permitted in scripts"),
+        warnings.contains("INFO is not permitted in scripts") && warnings.contains("snapshot"),
         "{warnings}"
     );
 }

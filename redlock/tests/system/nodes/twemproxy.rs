@@ -283,6 +283,23 @@ async fn a_restart_behind_twemproxy_gives_no_second_holder() {
     assert_eq!(join_all(cases).await, [false; 2]);
 }
 
+/// The snapshot brings the marker back, and an observer the script, so only `run_id` has changed.
+#[tokio::test]
+async fn a_restart_from_a_snapshot_behind_twemproxy_gives_no_second_holder() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let proxy = Twemproxy::before(&servers).await;
+    let [holder, rival] = [(); 2].map(|()| accidents::client(&proxy.url()));
+    assert!(holder.ready(PATIENCE).await && rival.ready(PATIENCE).await);
+    command(&servers[0], &["SAVE"]).await;
+    let _held = holder.lock("job").renew(false).await.unwrap();
+    // This server has no log that the test kit would delete, so it loads the snapshot.
+    servers[0].restart(Restart::Empty).await.unwrap();
+    assert_eq!(servers[0].keys("redlock:fence:marker:*").await.len(), 1);
+    run_with_url(&servers[0].url(), &["inspect", "job"]).await;
+    let error = rival.try_lock("job").await.unwrap_err();
+    assert!(error.to_string().contains("may have lost keys"), "{error}");
+}
+
 /// The proxy sends a lock on two names to the server of the first.
 #[tokio::test]
 async fn a_sharding_twemproxy_gives_no_name_a_second_holder() {

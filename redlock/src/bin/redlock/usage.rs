@@ -16,7 +16,7 @@ pub(crate) fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     let invalid = |message: String| clap::Error::raw(ErrorKind::InvalidValue, message + "\n");
     if let Some(flag) = long_flag_with_one_dash(&words) {
         return Err(invalid(format!(
-            "`-{flag}` needs two dashes: write `--{flag}`"
+            "the option `{flag}` needs two plain dashes: write `--{flag}`"
         )));
     }
     let asks_for_help = words.first().is_some_and(|word| word == "help")
@@ -56,13 +56,13 @@ fn has_value_name(option: &Arg, name: &str) -> bool {
         .is_some_and(|names| names == [name])
 }
 
-/// Returns a long flag that was written with one dash. clap would read `-restart-guard off` as
-/// `-r estart-guard` and another lock name.
+/// Returns a long flag that was written with one dash, or with the typographic dash that an editor
+/// makes of two. clap would read `-restart-guard off` as `-r estart-guard` and another lock name.
 fn long_flag_with_one_dash(words: &[String]) -> Option<&str> {
     let options = options_of_subcommand(words);
     let mut flags = words
         .iter()
-        .filter_map(|word| word.strip_prefix('-')?.split('=').next());
+        .filter_map(|word| word.strip_prefix(['-', '–', '—'])?.split('=').next());
     flags.find(|flag| options.iter().any(|option| option.get_long() == Some(flag)))
 }
 
@@ -72,60 +72,85 @@ pub(crate) fn reject_split_values(command: &Command, args: &[OsString]) -> Resul
     let has_nodes_flag = words
         .iter()
         .any(|word| word.split('=').next() == Some("--nodes"));
-    // Do not show the name, because it may have a password.
-    if has_nodes_flag
-        && command
-            .positional_names()
-            .iter()
-            .any(|name| is_node_url(name))
-    {
+    let is_run = matches!(command, Command::Run(_));
+    // A run must not make a key of a password, wherever its nodes come from.
+    let is_stray =
+        |name: &String| is_node_url(name) && (has_nodes_flag || is_run && name.contains('@'));
+    if command.positional_names().iter().any(is_stray) {
+        // Do not show the name, because it may have a password.
         return Err(FatalError::usage(
-            "a node URL stands where a lock name belongs; separate the URLs of --nodes with commas \
-             and no spaces. If the URL really is a name, pass the nodes in REDLOCK_NODES",
+            "a node URL stands where a lock name belongs; pass the URLs in --nodes, with commas and \
+             no spaces. If the URL really is a name, lock it with --resource, and inspect it with \
+             the nodes in REDLOCK_NODES",
         ));
     }
     match command {
-        // A run needs a name, so its only one cannot be part of a time.
-        Command::Run(run) if run.resources().len() > 1 => reject_split_time(&words),
+        // A run needs a name, so its only one cannot be part of a value.
+        Command::Run(run) if run.resources().len() > 1 => reject_names_after_options(&words),
         _ => Ok(()),
     }
 }
 
-/// Whether `name` has a node's scheme. The rest need not be valid, as with a password that lacks
-/// its percent-encoding.
+/// Whether `name` has a node's scheme, at its start or after `=` or a comma. The rest need not be
+/// valid, as with a password that lacks its percent-encoding.
 fn is_node_url(name: &str) -> bool {
-    let is_scheme = |scheme: &str| {
-        ["redis", "valkey", "unix"]
-            .iter()
-            .any(|own| scheme.contains(own))
-    };
-    name.split_once("://")
-        .is_some_and(|(scheme, _)| is_scheme(&scheme.to_lowercase()))
+    let name = name.to_lowercase();
+    let scheme = name
+        .split_once("://")
+        .and_then(|(start, _)| start.rsplit(['=', ',']).next());
+    scheme.is_some_and(|scheme| {
+        let is_known = ["redis", "valkey", "unix"].map(|own| scheme.contains(own));
+        is_known.contains(&true) && !scheme.contains([':', '/'])
+    })
 }
 
-/// Fails if the word after a time continues it, as in `--at-least 1 h` or `--wait 1m 30s`.
-fn reject_split_time(words: &[String]) -> Result<(), FatalError> {
-    let mut options = options_of_subcommand(words);
-    options.retain(|option| has_value_name(option, "TIME") || has_value_name(option, "GUARD"));
+/// Fails if the words after an option seem to belong to it, as in `--at-least 1 h`,
+/// `--wait 1m 30 s` or `--shared false`.
+fn reject_names_after_options(words: &[String]) -> Result<(), FatalError> {
+    let options = options_of_subcommand(words);
     let parts: Vec<_> = words
         .iter()
         .flat_map(|word| word.splitn(if word.starts_with("--") { 2 } else { 1 }, '='))
         .collect();
-    for window in parts.windows(3) {
-        let [flag, time, name] = window else { continue };
-        let is_time_flag = options
-            .iter()
-            .any(|option| option.get_long() == flag.strip_prefix("--"));
-        if is_time_flag
-            && humantime::parse_duration(&format!("{time} {name}").to_lowercase()).is_ok()
-        {
+    for (index, flag) in parts.iter().enumerate() {
+        let is_flag = |option: &&Arg| {
+            flag.strip_prefix("--")
+                .is_some_and(|long| option.get_long() == Some(long))
+        };
+        let Some(option) = options.iter().find(is_flag) else {
+            continue;
+        };
+        if let Some((advice, name)) = misplaced_value(option, &parts[index + 1..]) {
             return Err(FatalError::usage(format!(
-                "{flag}: a time has no spaces, so `{name}` would be a lock name; write \
-                 `{time}{name}`. If `{name}` really is a name, put it before the options"
+                "{flag} {advice}, so `{name}` would be a lock name. If it really is one, put it \
+                 before the options"
             )));
         }
     }
     Ok(())
+}
+
+/// If the words that follow `option` start with more than it takes, returns its rule and the first
+/// word too many.
+fn misplaced_value<'a>(option: &Arg, following: &[&'a str]) -> Option<(String, &'a str)> {
+    if matches!(option.get_action(), ArgAction::SetTrue) {
+        let word = following.first()?;
+        let is_value = word.to_lowercase().parse::<bool>().is_ok();
+        return is_value.then(|| ("takes no value".to_owned(), *word));
+    }
+    if !has_value_name(option, "TIME") && !has_value_name(option, "GUARD") {
+        return None;
+    }
+    let mut times = [2, 3]
+        .into_iter()
+        .filter_map(|count| following.get(..count));
+    let time =
+        times.find(|time| humantime::parse_duration(&time.join(" ").to_lowercase()).is_ok())?;
+    let meant = time.concat().to_lowercase();
+    Some((
+        format!("takes a time without spaces, such as `{meant}`"),
+        time[1],
+    ))
 }
 
 /// Adds a hint to the `error` that clap returned for `args`, the arguments of this process. If the

@@ -478,6 +478,8 @@ async fn a_flag_with_one_dash_neither_prints_the_help_nor_becomes_a_name() {
             "run job -restart-guard off -- true",
             "write `--restart-guard`",
         ),
+        ("run job –at-least 1h -- true", "write `--at-least`"),
+        ("run job —shared -- true", "write `--shared`"),
         ("run job -sh -- true", "pass `--help`"),
         ("run job -hold 1h -- true", "pass `--help`"),
         ("release job -hard", "pass `--help`"),
@@ -498,7 +500,8 @@ async fn a_time_with_a_space_is_rejected() {
         ("--wait 2 m job", "`2m`"),
         ("-r job --at-least=1 hour", "`1hour`"),
         ("job --max-hold 1h 30m", "`1h30m`"),
-        ("job --ttl 5 Seconds --json", "`Seconds`"),
+        ("job --wait 1m 30 s", "`1m30s`"),
+        ("job --ttl 5 Seconds --json", "`5seconds`"),
         ("job --restart-guard 1 min", "`min`"),
     ] {
         assert_rejected(&format!("run {options} -- true"), meant).await;
@@ -511,6 +514,7 @@ async fn urls_of_nodes_that_are_separated_by_spaces_are_rejected_and_not_shown()
     for other in [
         "redis://:hunter2@127.0.0.1:2",
         "redis://:hunter2/x@127.0.0.1:2",
+        ",redis://:hunter2@127.0.0.1:2",
         "rediss+sentinel://:hunter2@127.0.0.1:2/locks,redis://127.0.0.1:3",
     ] {
         for line in [
@@ -522,6 +526,30 @@ async fn urls_of_nodes_that_are_separated_by_spaces_are_rejected_and_not_shown()
             let said = assert_rejected(&line, "with commas").await;
             assert!(!said.contains("hunter2"), "{said}");
         }
+    }
+}
+
+#[tokio::test]
+async fn a_run_does_not_lock_a_node_url_that_has_a_password() {
+    for name in ["", "REDLOCK_NODES=", "nodes="] {
+        let line = format!("run job {name}redis://:hunter2@127.0.0.1:2 -- true");
+        let said = assert_rejected(&line, "with commas").await;
+        assert!(!said.contains("hunter2"), "{said}");
+    }
+}
+
+#[tokio::test]
+async fn a_switch_with_a_value_is_rejected() {
+    for options in ["--shared false", "--ignore-lost-keys FALSE", "--json true"] {
+        assert_rejected(&format!("run job {options} -- true"), "takes no value").await;
+    }
+}
+
+#[tokio::test]
+async fn a_name_that_only_contains_a_url_is_accepted() {
+    for name in ["backup:redis://db1", "https://example.com/redis"] {
+        let line = ["run", name, "--nodes", NODES.1, "--wait", "0", "--", "true"];
+        assert_status(&output(unconfigured_command(&line)).await, 69);
     }
 }
 

@@ -341,7 +341,7 @@ async fn unknown_holder_error(redlock: &Redlock, target: &LockTarget<'_>) -> Fat
     let label = target.label();
     let mut message = format!(
         "cannot tell whether `{label}` is held: no client has a majority of the nodes, so the \
-         command may not run on any host; `redlock inspect` shows the keys"
+         command might not run on any host; `redlock inspect` shows the keys"
     );
     if !failures.is_empty() {
         message = format!("{message}. {}", join_failures(&failures));

@@ -62,6 +62,6 @@ impl<S: Session + 'static> Exchange<'_, S> {
             }
         }
         // Every handle is gone, but the task that owns the socket still needs time to write.
-        std::future::pending().await
+        std::future::pending::<()>().await;
     }
 }

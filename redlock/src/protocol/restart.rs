@@ -8,9 +8,9 @@ use std::time::Duration;
 use crate::clock::Moment;
 use crate::failpoint::planted;
 
-/// How long a node is kept from voting on new locks after it has restarted or
-/// [lost keys](crate::Builder::ignore_lost_keys). During this period, requests for new locks fail
-/// on that node with `Cause::Quarantined`, but it still accepts renewals and releases.
+/// How long a node is kept from voting on new locks after it has restarted or lost keys. During
+/// this period, requests for new locks fail on that node with `Cause::Quarantined`, but it still
+/// accepts renewals and releases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RestartGuard {

@@ -12,10 +12,9 @@ use crate::clock::Moment;
 use crate::error::{FailureKind, NodeError};
 use crate::failpoint::planted;
 
-/// How often a busy connection has the script compare all facts, which costs the server about as
-/// much as a lock does. A client that sends less often, such as a waiting one, compares them in
-/// every call.
-const FACT_COMPARISON_INTERVAL: Duration = Duration::from_millis(1);
+/// How often a busy connection has the script compare all facts, which costs the server more than a
+/// lock does. A waiting client polls less often than this, so it compares them in every call.
+const FACT_COMPARISON_INTERVAL: Duration = Duration::from_millis(5);
 
 const FORBIDDEN_KEY_WARNING: &str = "the key redlock:fence:marker:… is not permitted, so a flush, \
     an eviction or a failover can give a lock two holders; allow `~redlock:*`";

@@ -3,10 +3,10 @@
 use rcgen::{BasicConstraints, IsCa};
 use testkit::{Child, RedisServer, Restart};
 
-use crate::support::SECOND;
 use crate::support::cli::{assert_status, manager, stderr, stdout, unconfigured_command};
 use crate::support::tls::TlsServer;
 use crate::support::users::{Expected, assert_preflight_and_run, run_with_url};
+use crate::support::{LEFTOVER_LOCK, SECOND};
 
 #[tokio::test]
 async fn a_ca_certificate_as_the_server_certificate_is_rejected_with_a_fix() {
@@ -147,7 +147,7 @@ async fn standby_takes_over_after(change: impl FnOnce(&TlsServer, [&str; 2])) {
         std::fs::copy(path, &copy).unwrap();
         copy
     });
-    let held = ["SET", "job", "leader", "PX", "600000"];
+    let held = ["SET", "job", LEFTOVER_LOCK, "PX", "600000"];
     tls.server.command(&held).await.unwrap();
     let mut run =
         unconfigured_command(&["run", "job", "--wait", "forever", "--node-timeout", "5s"]);
@@ -158,7 +158,7 @@ async fn standby_takes_over_after(change: impl FnOnce(&TlsServer, [&str; 2])) {
     .env("REDLOCK_RESTART_GUARD", "off");
     let child = Child::spawn_with_log(run.as_std_mut()).unwrap();
     let until_it_says = async |words: &str| child.logged(words, 20 * SECOND).await.unwrap();
-    until_it_says("held by leader").await;
+    until_it_says("held by a crashed host").await;
     tls.server.kill().await.unwrap();
     until_it_says("waiting for lock nodes").await;
     change(&tls, [&cert, &key]);

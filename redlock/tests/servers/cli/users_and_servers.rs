@@ -7,7 +7,7 @@ use crate::support::users::{
     Expected, assert_preflight_and_run, check_documented_acl_rules, check_restricted_users,
     rules_of_the_guide, run_with_url, user,
 };
-use crate::support::{command, is_redis_6};
+use crate::support::{LEFTOVER_LOCK, command, is_redis_6};
 
 async fn server_without(command: &str) -> RedisServer {
     let builder = RedisServer::builder().arg("--rename-command");
@@ -129,7 +129,7 @@ async fn a_user_who_may_load_scripts_but_not_run_eval_can_release_by_force() {
     let mut rules = rules_of_the_guide();
     rules.extend(["-eval".to_owned(), "+script|load".to_owned()]);
     let url = user(&server, &rules).await;
-    command(&server, &["SET", "job", "theirs", "EX", "600"]).await;
+    command(&server, &["SET", "job", LEFTOVER_LOCK, "EX", "600"]).await;
     assert_status(&run_with_url(&url, &["release", "--force", "job"]).await, 0);
     assert_eq!(server.keys("job").await, [""; 0]);
 }

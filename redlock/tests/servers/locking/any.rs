@@ -12,7 +12,8 @@ use testkit::{PATIENCE, RedisServer, eventually, eventually_within};
 use crate::support::cli::{Notes, assert_status};
 use crate::support::queue::assert_free;
 use crate::support::{
-    LONG_TTL, SECOND, command, connected, lock_keys, long_lived, millis, own_process, unguarded,
+    LEFTOVER_LOCK, LONG_TTL, SECOND, command, connected, lock_keys, long_lived, millis,
+    own_process, unguarded,
 };
 
 const NAMES: [&str; 3] = ["gpu-0", "gpu-1", "gpu-2"];
@@ -120,11 +121,14 @@ async fn lock_any_reports_contention_when_its_names_are_held_or_hold_other_data(
     let server = RedisServer::start().await.unwrap();
     command(&server, &["HSET", NAMES[0], "model", "large"]).await;
     command(&server, &["SET", NAMES[1], "data"]).await;
-    command(&server, &["SET", NAMES[2], "rival", "PX", "600000"]).await;
+    command(&server, &["SET", NAMES[2], LEFTOVER_LOCK, "PX", "600000"]).await;
     let redlock = connected(std::slice::from_ref(&server)).await;
     let error = redlock.try_lock_any(NAMES).await.unwrap_err();
     assert!(error.is_contended(), "{error}");
-    assert!(error.to_string().contains("is held by rival"), "{error}");
+    assert!(
+        error.to_string().contains("is held by a crashed host"),
+        "{error}"
+    );
     let error = redlock.try_lock_any(&NAMES[..1]).await.unwrap_err();
     assert!(error.to_string().contains("wrong type"), "{error}");
 }

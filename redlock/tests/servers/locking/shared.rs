@@ -9,7 +9,8 @@ use testkit::{PATIENCE, RedisServer};
 
 use crate::support::cli::{output, redlock, stderr, stdout};
 use crate::support::{
-    LONG_TTL, SECOND, command, connected, extended_on, lock_keys, long_lived, millis, renewed,
+    LEFTOVER_LOCK, LONG_TTL, SECOND, command, connected, extended_on, lock_keys, long_lived,
+    millis, renewed,
 };
 
 #[tokio::test]
@@ -71,7 +72,11 @@ async fn readers_keep_every_writer_out_and_writers_every_reader() {
     writer.release().await.unwrap();
 
     for server in &servers {
-        command(server, &["SET", "catalog", "theirs", "NX", "PX", "60000"]).await;
+        command(
+            server,
+            &["SET", "catalog", LEFTOVER_LOCK, "NX", "PX", "60000"],
+        )
+        .await;
     }
     let refused = other
         .lock_shared("catalog")
@@ -79,7 +84,9 @@ async fn readers_keep_every_writer_out_and_writers_every_reader() {
         .await
         .unwrap_err();
     assert!(
-        refused.to_string().contains("held or awaited by theirs"),
+        refused
+            .to_string()
+            .contains("held or awaited by a crashed host"),
         "{refused}"
     );
 }

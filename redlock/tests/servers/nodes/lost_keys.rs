@@ -8,7 +8,7 @@ use crate::support::accidents::{assert_no_accident_gives_a_second_holder, set_po
 use crate::support::full_node::fill;
 use crate::support::managed::sharded_database;
 use crate::support::users::{rules_of_the_guide, user};
-use crate::support::{LONG_TTL, NODE_TIMEOUT, SECOND, command, lock_keys, warm_up};
+use crate::support::{LONG_TTL, NODE_TIMEOUT, SECOND, command, is_redis_6, lock_keys, warm_up};
 
 const MARKER: &str = "redlock:fence:marker:0";
 
@@ -183,6 +183,10 @@ async fn a_full_node_gets_its_marker_and_votes_as_soon_as_it_has_room() {
 #[tokio::test]
 async fn a_node_that_cannot_write_its_marker_reports_why_and_votes_only_after_the_guard() {
     let server = aged_server().await;
+    // Scripts of Redis 6.2 ignore `min-replicas-to-write`.
+    if is_redis_6(&server).await {
+        return;
+    }
     let redlock = client(&server.url());
     locks_at_once(&redlock).await;
     command(&server, &["DEL", MARKER]).await;

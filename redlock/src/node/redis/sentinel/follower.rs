@@ -28,9 +28,9 @@ pub(super) struct VoteTracker {
     status: PrimaryStatus,
     /// Whether the client has connected without a majority, and none has agreed since.
     awaits_agreement: bool,
-    /// The largest number of Sentinels that the URL lists or that one of them has known. Rule 5
-    /// needs enough of them, and the permission to run `INFO`.
-    sentinel_count: usize,
+    /// The largest number of Sentinels that one of those in the URL has known. Rule 5 needs enough
+    /// of them, and the permission to run `INFO`.
+    known_sentinels: usize,
     may_run_info: bool,
     /// Sends a command over the connection that carries the locks.
     send: CommandSender,
@@ -88,7 +88,7 @@ impl VoteTracker {
     ) -> Self {
         let replicas = ReplicaCheck::new(&board.status.lock(), now);
         let mut follower = Self {
-            sentinel_count: board.url.sentinels.len(),
+            known_sentinels: 0,
             may_run_info: true,
             board,
             choice,
@@ -105,7 +105,7 @@ impl VoteTracker {
 
     /// Updates the status and the warnings. Returns whether a majority names the server.
     fn update_status(&mut self, reports: &[Report], now: Moment) -> bool {
-        self.sentinel_count = self.sentinel_count.max(warnings::known_sentinels(reports));
+        self.known_sentinels = self.known_sentinels.max(warnings::known_sentinels(reports));
         let Self { choice, status, .. } = self;
         let tally = Tally::new(reports, |vote| vote.asked_at >= choice.since);
         let confirmed_at = tally.majority_confirmed_at(&choice.addresses);
@@ -133,7 +133,11 @@ impl VoteTracker {
         }
         status.is_disputed = confirmed_at.is_none() && tally.has_vote_against(&choice.addresses);
         let support = if choice.grace_period.is_over(now) && status.successor.is_none() {
-            self.continue_without_majority(now)
+            let is_recent = |at: Moment| now <= at.after(CONFIRMATION_TTL);
+            let is_named = tally
+                .last_named_at(&choice.addresses)
+                .is_some_and(is_recent);
+            self.continue_without_majority(is_named, now)
         } else {
             PrimarySupport::Majority
         };
@@ -143,10 +147,12 @@ impl VoteTracker {
         confirmed_at.is_some()
     }
 
-    fn continue_without_majority(&mut self, now: Moment) -> PrimarySupport {
-        let checks_replicas =
-            self.may_run_info && self.sentinel_count >= MIN_SENTINELS_FOR_REPLICA_CHECK;
-        if !checks_replicas || planted("replicas-not-checked") {
+    /// Applies rule 5. The server `is_named` if at least one Sentinel still names it.
+    fn continue_without_majority(&mut self, is_named: bool, now: Moment) -> PrimarySupport {
+        let is_enough = |count| count >= MIN_SENTINELS_FOR_REPLICA_CHECK;
+        let has_enough_sentinels = is_enough(self.board.url.sentinels.len())
+            || is_enough(self.known_sentinels) && !is_named;
+        if !has_enough_sentinels || !self.may_run_info || planted("replicas-not-checked") {
             // Let responses count without confirmation, but only for a moment. That way they stop
             // counting if the client is paused, since the Sentinels may switch during the pause.
             self.status.confirmed_until = Some(now.after(CLIENT_PAUSE_THRESHOLD));

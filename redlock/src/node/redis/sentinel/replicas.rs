@@ -7,8 +7,9 @@ use super::board::SENTINEL_POLL_INTERVAL;
 use crate::clock::Moment;
 use crate::node::primary::{CONFIRMATION_TTL, PrimaryStatus};
 
-/// The rule applies if there are at least this many Sentinels, even if the URL lists fewer. With
-/// fewer, one dead machine could take both the majority and the only replica with it.
+/// The rule applies to URLs with at least this many Sentinels. With fewer, one dead machine could
+/// take both the majority and the only replica with it. So for a shorter list, the rule applies
+/// only if this many exist, and none in the list names the primary any more.
 pub(super) const MIN_SENTINELS_FOR_REPLICA_CHECK: usize = 3;
 
 /// How long a single report from a replica can keep the answers good.

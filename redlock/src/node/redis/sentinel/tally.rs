@@ -45,6 +45,11 @@ impl<'a> Tally<'a> {
         times.get(self.majority - 1).copied()
     }
 
+    /// Returns when the latest query was sent to which any Sentinel replied with `server`.
+    pub(super) fn last_named_at(&self, server: &[Address]) -> Option<Moment> {
+        self.votes_for(server).map(|vote| vote.asked_at).max()
+    }
+
     /// Returns the address that a majority names, if there is one.
     pub(super) fn majority_address(&self) -> Option<&'a Address> {
         let mut addresses = self.votes.iter().map(|vote| &vote.address);

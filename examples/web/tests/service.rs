@@ -159,7 +159,8 @@ async fn the_web_example_returns_200_if_free_409_if_locked_and_503_in_an_outage(
     let server = &shop.node;
     let service = Service::start(&shop).await;
     assert_eq!(service.send(INVOICE).await.0, 200);
-    let held = ["SET", "order:2", "ada", "EX", "600"];
+    let value = format!("ada:{}", "A".repeat(27));
+    let held = ["SET", "order:2", &value, "EX", "600"];
     server.command(&held).await.unwrap();
     assert_eq!(service.send("POST /orders/2/invoice").await.0, 409);
     assert_eq!(service.send("GET /orders/2/lock").await.1, "held by ada");

@@ -93,7 +93,9 @@ impl Eligibility {
 
     /// Records the result of a check of the marker. A new marker is treated like a new start.
     pub(crate) fn record_marker(&mut self, checked: Result<Marker, NodeError>) {
-        if let Some(age) = self.marker.record(checked) {
+        let age = self.marker.record(checked);
+        // The marker reveals a promotion too, so this planted bug must ignore it as well.
+        if let Some(age) = age.filter(|_| !planted("fresh-promotion-ignored")) {
             self.restart_guard
                 .record_loss(GuardReason::LostKeys, age, self.clock.now());
         }

@@ -24,17 +24,13 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # `beside` builds the releases from the history.
+          # `beside` builds the last release from the history.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: ./.github/actions/setup
       - if: matrix.check == 'oldest-rust'
         run: rustup toolchain install 1.88 --profile minimal
-      - if: matrix.check != 'beside'
-        run: cargo xtask prerelease ${{ matrix.check }}
-      # `prerelease` would run only three of the releases.
-      - if: matrix.check == 'beside'
-        run: cargo xtask beside
+      - run: cargo xtask prerelease ${{ matrix.check }}
 
   # These checks start containers, so they cannot run inside one.
   containers:

@@ -15,7 +15,6 @@ mod oldest_dependencies;
 mod oldest_redis;
 mod prerelease;
 mod python;
-mod recordings;
 mod release;
 mod rendered_docs;
 mod selection;
@@ -43,13 +42,13 @@ enum Verb {
     Test(test::Options),
     /// Check formatting, dependencies, packages, clippy, documentation and the public API.
     Lint,
-    /// Run the checks that take too long for each change, such as the releases beside this version.
+    /// Run the checks that take too long for each change, such as the last release beside this
+    /// version.
     Prerelease(prerelease::Options),
-    /// Write the public API of both crates into their `public-api.txt`, and compare it with the
-    /// releases.
+    /// Write the public API of both crates into their `public-api.txt`.
     Api,
-    /// Build releases from the git history, and run them beside the present version.
-    Beside(release::Beside),
+    /// Build the last release from the git history, and run it beside the present version.
+    Beside,
     /// Run the bench of redlock with a release as a further contender.
     Bench(release::Bench),
     /// Record what a release offers, stores and answers, so that tests keep it working.
@@ -69,7 +68,7 @@ fn main() -> ExitCode {
         Verb::Simulate(options) => simulate::replay(&options),
         Verb::Api => api::update(),
         Verb::Prerelease(options) => Ok(prerelease::run_checks(&options)),
-        Verb::Beside(options) => release::run_beside(&options).map(|()| ExitCode::SUCCESS),
+        Verb::Beside => release::run_beside().map(|()| ExitCode::SUCCESS),
         Verb::Bench(options) => release::bench(&options),
         Verb::Record(options) => release::record(&options),
         Verb::Archive(options) => archive::build(&options).map(|()| ExitCode::SUCCESS),

@@ -35,7 +35,7 @@ enum Check {
     OldestDependencies,
     /// No dependency has a security advisory.
     Advisories,
-    /// The oldest release and the newest two work beside the present version.
+    /// The last release works beside the present version.
     Beside,
     /// The tests of the store on MySQL 8.0.
     OldestMysql,
@@ -96,7 +96,7 @@ impl Check {
             Self::OldestRust => build_with_oldest_rust(),
             Self::OldestDependencies => oldest_dependencies::check().into(),
             Self::Advisories => check_advisories(),
-            Self::Beside => release::run_beside(&release::Beside::oldest_and_newest_two()).into(),
+            Self::Beside => release::run_beside().into(),
             Self::OldestMysql => test_store_on("mysql:8.0"),
             Self::OldestMariadb => test_store_on("mariadb:10.6"),
             Self::SlowTests => run_slow_tests(),

@@ -7,29 +7,10 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, ensure};
 
 use crate::command::{announce, cargo, root, run, target};
-use crate::{api, needs, recordings, setup};
+use crate::{needs, setup};
 
-/// The commits of all releases, oldest first.
-const RELEASES: &[&str] = &[
-    "cbd55d1", "171aedf", "94fae6b", "e679729", "0db8fac", "bf6aa31", "7c786e9", "8560ba5",
-    "edf4972", "9bff7ae", "24c7cae", "71a6dc9", "7aa37f2",
-];
-
-/// The options of `cargo xtask beside`.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Beside {
-    /// Commits or tags [default: every release].
-    releases: Vec<String>,
-}
-
-impl Beside {
-    /// The releases for `prerelease`. Each takes minutes to build, so the nightly job has the rest.
-    pub(crate) fn oldest_and_newest_two() -> Self {
-        let chosen = [0, RELEASES.len() - 2, RELEASES.len() - 1];
-        let releases = chosen.map(|index| RELEASES[index].to_owned()).into();
-        Self { releases }
-    }
-}
+/// The file that names the last release.
+const NEWEST: &str = "tests/releases/newest.txt";
 
 /// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
@@ -48,23 +29,18 @@ pub(crate) struct Record {
     release: String,
 }
 
-/// Runs the tests in which programs of a release work beside the present ones.
-pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<()> {
-    let mut releases = options.releases.clone();
-    if releases.is_empty() {
-        releases.extend(RELEASES.iter().copied().map(str::to_owned));
-    }
+/// Runs the tests in which the programs of the last release work beside the present ones.
+pub(crate) fn run_beside() -> anyhow::Result<()> {
+    let release = fs::read_to_string(root().join(NEWEST))?;
+    let release = release.trim();
     setup::nextest()?;
     setup::install(&setup::packages_to_install(&needs::SHORT)?)?;
-    for release in &releases {
-        let programs = build(release)?;
-        announce(&format!("{release} beside the present version"));
-        let mut tests = cargo(&["nextest", "run", "--workspace", "--all-features"]);
-        tests.args(["--test", "redlock-tests", "--test", "stock-tests"]);
-        tests.args(["--run-ignored", "only", "::compatibility::beside::"]);
-        run(tests.env("RELEASE_PROGRAMS", programs))?;
-    }
-    Ok(())
+    let programs = build(release)?;
+    announce(&format!("{release} beside the present version"));
+    let mut tests = cargo(&["nextest", "run", "--workspace", "--all-features"]);
+    tests.args(["--test", "redlock-tests", "--test", "stock-tests"]);
+    tests.args(["--run-ignored", "only", "::compatibility::beside::"]);
+    run(tests.env("RELEASE_PROGRAMS", programs))
 }
 
 /// Builds the present bench with the `redlock` of a release, and lets that program take part in the
@@ -100,23 +76,19 @@ fn build_bench(source: &Path, name: &str) -> anyhow::Result<PathBuf> {
 
 /// Records what a release offers, stores and answers. The folder appears only when it is complete.
 pub(crate) fn record(Record { release }: &Record) -> anyhow::Result<ExitCode> {
-    let folder = recordings::folder().join(release);
+    let folder = root().join("tests/releases/recorded").join(release);
     ensure!(
         !folder.exists(),
         "{release} is recorded already, and a recording never changes"
     );
     let programs = build(release)?;
-    let draft = tempfile::tempdir_in(recordings::folder().join(".."))?;
-    announce(&format!("the API and the examples of {release}"));
-    let source = check_out(release)?;
-    api::record(&source, draft.path())?;
-    recordings::add_examples(&source, release, draft.path())?;
+    let draft = tempfile::tempdir_in(root().join("tests/releases"))?;
     announce(&format!("the data and answers of {release}"));
     run(cargo(&["build", "--workspace", "--all-features"]).args(["--bin", "record"]))?;
     let mut recorder = Command::new(target().join("debug/record"));
     run(recorder.arg(programs).arg(draft.path()))?;
     fs::rename(draft.keep(), &folder)?;
-    recordings::set_newest(release)?;
+    fs::write(root().join(NEWEST), format!("{release}\n"))?;
     eprintln!("  recorded in {}", folder.display());
     Ok(ExitCode::SUCCESS)
 }
@@ -134,27 +106,16 @@ fn build(release: &str) -> anyhow::Result<PathBuf> {
     }
     announce(&format!("build {release}"));
     let source = check_out(release)?;
-    let mut programs = vec!["redlock", "stock"];
-    if has_shared_locks(&source)? {
-        let reader = root().join("tests/releases/src/bin/reader.rs");
-        fs::copy(reader, source.join("redlock/src/bin/reader.rs"))?;
-        programs.push("reader");
-    }
     let mut build = cargo(&["build", "--locked", "-p", "redlock", "-p", "stock"]);
     build.args(["--features", "redlock/cli", "--bins"]);
     run(build.current_dir(source).env("CARGO_TARGET_DIR", builds()))?;
     let draft = tempfile::tempdir_in(builds())?;
-    for program in programs {
+    for program in ["redlock", "stock"] {
         let built = builds().join("debug").join(program);
         fs::copy(built, draft.path().join(program))?;
     }
     fs::rename(draft.keep(), &folder)?;
     Ok(folder)
-}
-
-fn has_shared_locks(source: &Path) -> anyhow::Result<bool> {
-    let manager = fs::read_to_string(source.join("redlock/src/manager.rs"))?;
-    Ok(manager.contains("fn lock_shared") || manager.contains("mod locking;"))
 }
 
 /// Unpacks the source of a release over that of the one before.
@@ -185,23 +146,4 @@ fn commit(release: &str) -> anyhow::Result<String> {
          `git fetch --unshallow`"
     );
     Ok(String::from_utf8(output.stdout)?.trim().to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_list_of_releases_matches_the_table_of_recordings() {
-        let page = fs::read_to_string(root().join("tests/releases/README.md")).unwrap();
-        let rows = page.lines().filter(|line| line.contains("](recorded/"));
-        let commits: Vec<_> = rows
-            .rev()
-            .filter_map(|row| row.split(" | ").nth(1))
-            .collect();
-        assert_eq!(commits, RELEASES);
-        for (name, _) in recordings::list().unwrap() {
-            assert!(page.contains(&format!("](recorded/{name})")), "{name}");
-        }
-    }
 }

@@ -20,7 +20,7 @@ const LEFT_OUT: [(&str, &str); 23] = [
     ("test -p stock", IN_THE_SUITES),
     ("bench", "the slow suite tests the benches"),
     ("xtask bench", "the user names the release"),
-    ("xtask beside", "the nightly workflow runs it"),
+    ("xtask beside", "`prerelease` runs it"),
     ("xtask prerelease", "a release has a step of its own for it"),
     ("xtask archive", "the tag's workflow runs it"),
     ("xtask record", "it would add a recording"),

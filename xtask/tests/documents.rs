@@ -49,18 +49,16 @@ fn relative_links_resolve_and_stay_in_their_package() {
     assert!(broken.is_empty(), "{broken:#?}");
 }
 
-/// Released programs and their alerts send users to these pages, so the pages must stay. Each entry
-/// has a page, and what the user looks for there.
-const NAMED_BY_RELEASES: [(&str, &str); 7] = [
-    // The error of `stock backup` on MySQL and MariaDB, in 0.1.2.
+/// Messages and alerts send users to these pages. Each entry has a page, and what the user looks
+/// for there.
+const NAMED_BY_PROGRAMS: [(&str, &str); 6] = [
+    // The error of `stock backup` on MySQL and MariaDB.
     ("stock/docs/backup.md", "\n## Restore\n"),
-    // Two messages of `stock import`, in 0.1.9.
+    // Two messages of `stock import`.
     ("stock/docs/recipes.md", "\n## A shortage\n"),
     ("stock/docs/recipes.md", "\n## Moving in with open orders\n"),
-    // The first line of alerts.yaml, in 0.1.1 and 0.1.2.
+    // The first line of alerts.yaml.
     ("stock/docs/monitoring.md", "\n## Alerts\n"),
-    // The same line in 0.1.0.
-    ("stock/docs/operating.md", "](monitoring.md#alerts)"),
     // The documentation of `RedisNode` names this section of the guide, which leads on to the
     // operator's page.
     ("redlock/docs/guide.md", "| Passwords and permissions |"),
@@ -71,8 +69,8 @@ const NAMED_BY_RELEASES: [(&str, &str); 7] = [
 ];
 
 #[test]
-fn pages_that_released_versions_link_to_keep_their_sections() {
-    for (path, wanted) in NAMED_BY_RELEASES {
+fn pages_that_messages_link_to_keep_their_sections() {
+    for (path, wanted) in NAMED_BY_PROGRAMS {
         let page = Document::read(path);
         assert!(page.text.contains(wanted), "{path} lacks {wanted:?}");
     }

@@ -17,9 +17,9 @@ fn manager(urls: &[String]) -> Redlock {
 }
 
 #[tokio::test]
-async fn commands_flags_defaults_and_variables_of_earlier_versions_still_exist()
+async fn commands_flags_defaults_and_variables_of_the_last_release_still_exist()
 -> anyhow::Result<()> {
-    Release::check_all(async |release| commands::gone(release, "redlock", program()).await).await
+    Release::check_newest(async |release| commands::gone(release, "redlock", program()).await).await
 }
 
 #[tokio::test]

@@ -14,11 +14,16 @@ fn stock() -> &'static Path {
     Path::new(STOCK)
 }
 
-#[apply(on_each_release)]
-async fn commands_flags_defaults_and_variables_still_exist(
-    release: &Release,
-) -> anyhow::Result<Vec<String>> {
-    commands::gone(release, "stock", stock()).await
+#[tokio::test]
+async fn commands_flags_defaults_and_variables_of_the_last_release_still_exist()
+-> anyhow::Result<()> {
+    Release::check_newest(async |release| commands::gone(release, "stock", stock()).await).await
+}
+
+#[tokio::test]
+async fn routes_fields_and_names_in_the_last_releases_openapi_still_exist() -> anyhow::Result<()> {
+    Release::check_newest(async |release| conversation::no_longer_described(release, stock()).await)
+        .await
 }
 
 #[apply(on_each_release)]

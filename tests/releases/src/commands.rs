@@ -4,7 +4,6 @@ mod defaults;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Output;
 
 use serde::{Deserialize, Serialize};
 
@@ -18,8 +17,6 @@ pub const FILE: &str = "commands.jsonl";
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Offer {
     flags: BTreeSet<String>,
-    /// The recordings of cbd55d1 and 171aedf have none.
-    #[serde(default)]
     defaults: BTreeMap<String, String>,
     variables: BTreeSet<String>,
 }
@@ -29,7 +26,7 @@ pub async fn list(name: &str, program: &Path) -> anyhow::Result<BTreeMap<String,
     let mut found = BTreeMap::new();
     let mut unread = vec![name.to_owned()];
     while let Some(command) = unread.pop() {
-        let help = String::from_utf8(ask(program, &command, &["--help"]).await?.stdout)?;
+        let help = help(program, &command).await?;
         unread.extend(subcommands(&help).map(|word| format!("{command} {word}")));
         found.insert(command, offer(&help));
     }
@@ -41,45 +38,27 @@ pub async fn gone(release: &Release, name: &str, program: &Path) -> anyhow::Resu
     let mut recorded: Vec<(String, Offer)> = release.lines(FILE)?;
     recorded.retain(|(command, _)| command.split(' ').next() == Some(name));
     anyhow::ensure!(!recorded.is_empty(), "{FILE} does not have `{name}`");
-    // The help of a command leaves out the variables that this command does not use.
-    let present = list(name, program).await?.into_values();
-    let variables: BTreeSet<_> = present.flat_map(|offer| offer.variables).collect();
+    let present = list(name, program).await?;
     let mut gone = Vec::new();
     for (command, recorded) in recorded {
-        let help = ask(program, &command, &["--help"]).await?;
-        if !help.status.success() {
+        let Some(shown) = present.get(&command) else {
             gone.push(format!("`{command}` is gone"));
             continue;
-        }
-        let shown = offer(&String::from_utf8(help.stdout)?);
-        for flag in recorded.flags.difference(&shown.flags) {
-            // A hidden flag keeps the promise. It may take the first --help as its value.
-            let answer = ask(program, &command, &[flag, "--help", "--help"]).await?;
-            if String::from_utf8(answer.stderr)?.contains("unexpected argument") {
-                gone.push(format!("`{command}` has no flag {flag}"));
-            }
-        }
-        gone.extend(changed_defaults(&command, &recorded, &shown));
-        let variables = recorded.variables.difference(&variables);
+        };
+        let flags = recorded.flags.difference(&shown.flags);
+        gone.extend(flags.map(|flag| format!("`{command}` has no flag {flag}")));
+        gone.extend(changed_defaults(&command, &recorded, shown));
+        let variables = recorded.variables.difference(&shown.variables);
         gone.extend(variables.map(|variable| format!("`{command}` has no variable {variable}")));
     }
     Ok(gone)
 }
 
-/// Defaults that were raised on purpose, each with its present value. They only set the size of the
-/// demo's sale.
-const RAISED: [(&str, &str, &str); 2] = [
-    ("stock demo", "--buyers", "256"),
-    ("stock demo", "--stock", "10000"),
-];
-
-/// A hidden flag shows no default, so it is left out.
 fn changed_defaults(command: &str, recorded: &Offer, shown: &Offer) -> Vec<String> {
     let mut changed = Vec::new();
     for (flag, old) in &recorded.defaults {
         let new = shown.defaults.get(flag).map_or("", String::as_str);
-        let is_kept = defaults::are_same(old, new) || RAISED.contains(&(command, flag, new));
-        if shown.flags.contains(flag) && !is_kept {
+        if shown.flags.contains(flag) && !defaults::are_same(old, new) {
             changed.push(format!(
                 "the default of `{command} {flag}` is `{new}`, and was `{old}`"
             ));
@@ -88,10 +67,10 @@ fn changed_defaults(command: &str, recorded: &Offer, shown: &Offer) -> Vec<Strin
     changed
 }
 
-async fn ask(program: &Path, command: &str, flags: &[&str]) -> anyhow::Result<Output> {
+async fn help(program: &Path, command: &str) -> anyhow::Result<String> {
     let mut call = programs::command(program);
-    call.args(command.split(' ').skip(1)).args(flags);
-    programs::output(call).await
+    call.args(command.split(' ').skip(1)).arg("--help");
+    Ok(String::from_utf8(programs::output(call).await?.stdout)?)
 }
 
 fn subcommands(help: &str) -> impl Iterator<Item = &str> {

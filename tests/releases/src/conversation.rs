@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -14,14 +14,8 @@ use crate::{Release, script};
 
 const OPENAPI: &str = "openapi.json";
 
-/// The releases that have not promised the names in a generated client.
-const WITHOUT_NAMES: [&str; 3] = ["cbd55d1", "171aedf", "94fae6b"];
-
 /// The file that `stock backup` has made of the SQLite database. Releases before 94fae6b have none.
 const BACKUP: &str = "backup.db";
-
-/// A field of cbd55d1 that has an upgrade step in docs/upgrading-from-older-versions.md.
-const WAIVED: &str = "GET /v1/room: response 200.batches.requests_by_power_of_two";
 
 /// Fields with times and with prose.
 const VARYING: [&str; 4] = ["created_at", "expires_at", "detail", "title"];
@@ -96,8 +90,7 @@ async fn replay_on(site: &Site, release: &Release, stock: &Path) -> anyhow::Resu
             }
         }
     }
-    let instance = instance.context("the conversation is empty")?;
-    found.extend(no_longer_described(release, &instance).await?);
+    ensure!(instance.is_some(), "the conversation is empty");
     Ok(found)
 }
 
@@ -129,18 +122,14 @@ fn texts(array: &Value) -> Vec<&str> {
     items.filter_map(Value::as_str).collect()
 }
 
-/// The routes and fields in the OpenAPI of the release that the instance does not describe.
-async fn no_longer_described(
-    release: &Release,
-    instance: &Instance,
-) -> anyhow::Result<Vec<String>> {
+/// The routes, fields and names in the OpenAPI of the release that `stock` does not describe.
+pub async fn no_longer_described(release: &Release, stock: &Path) -> anyhow::Result<Vec<String>> {
+    let site = Site::start(Servers::None).await?;
+    let instance = site.serve(stock, &[]).await?;
     let present = OpenApi(instance.expect(&script::get("/openapi.json")).await?);
     let recorded = OpenApi(release.json(OPENAPI)?);
     let mut gone = &recorded.promises() - &present.promises();
-    gone.remove(WAIVED);
-    if !WITHOUT_NAMES.iter().any(|name| release.is(name)) {
-        gone.extend(&recorded.names() - &present.names());
-    }
+    gone.extend(&recorded.names() - &present.names());
     Ok(gone.iter().map(|it| format!("{it} is gone")).collect())
 }
 

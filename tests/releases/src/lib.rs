@@ -1,8 +1,8 @@
 //! Keeps the two promises: programs keep working, and data keeps opening.
 //!
-//! `recorded/` has a folder for each release. The program `record` writes it, and the tests named
-//! `compatibility` in both crates replay it against the present programs. Each check returns its
-//! differences as sentences.
+//! `recorded/` has a folder for the newest release, and one for each format of stored data. The
+//! program `record` writes it, and the tests named `compatibility` in both crates replay it against
+//! the present programs. Each check returns its differences as sentences.
 
 #![allow(
     clippy::missing_errors_doc,

@@ -96,21 +96,20 @@ pub async fn replay(release: &Release, redlock: &Path) -> anyhow::Result<Vec<Str
     Ok(found)
 }
 
-/// Takes locks with the programs in this folder, and records the keys and the answers about them.
-pub async fn record(release: &Release, folder: &Path) -> anyhow::Result<()> {
-    let (redlock, reader) = (folder.join("redlock"), folder.join("reader"));
-    release.write_lines(KEYS, &take_locks(&redlock, &reader).await?)?;
+/// Takes locks with the `redlock` of a release, and records the keys and the answers about them.
+pub async fn record(release: &Release, redlock: &Path) -> anyhow::Result<()> {
+    release.write_lines(KEYS, &take_locks(redlock).await?)?;
     let node = restore(release).await?;
     let mut exchanges = Vec::new();
     for command in COMMANDS {
         let arguments: Vec<_> = command.split(' ').map(str::to_owned).collect();
-        let answer = ask(&redlock, &node, &arguments).await?;
+        let answer = ask(redlock, &node, &arguments).await?;
         exchanges.push(Exchange { arguments, answer });
     }
     release.write_lines(CONVERSATION, &exchanges)
 }
 
-async fn take_locks(redlock: &Path, reader: &Path) -> anyhow::Result<keys::Commands> {
+async fn take_locks(redlock: &Path) -> anyhow::Result<keys::Commands> {
     let node = RedisServer::start().await?;
     let urls = [node.url()];
     let counter = format!("redlock:fence:{{{FREE}}}");
@@ -123,8 +122,8 @@ async fn take_locks(redlock: &Path, reader: &Path) -> anyhow::Result<keys::Comma
     let mut holders = vec![
         Holder::exclusive(redlock, &urls, HELD)?,
         Holder::exclusive(redlock, &urls, "render:0")?,
-        Holder::shared(reader, &urls, READ)?,
-        Holder::shared(reader, &urls, READ)?,
+        Holder::shared(redlock, &urls, READ)?,
+        Holder::shared(redlock, &urls, READ)?,
     ];
     for holder in &holders {
         holder.token().await?;
@@ -174,22 +173,19 @@ pub struct Holder(Child);
 impl Holder {
     /// Starts `redlock run`.
     pub fn exclusive(redlock: &Path, urls: &[String], name: &str) -> anyhow::Result<Self> {
+        Self::start(redlock, urls, &[name])
+    }
+
+    /// Starts `redlock run --shared`.
+    pub fn shared(redlock: &Path, urls: &[String], name: &str) -> anyhow::Result<Self> {
+        Self::start(redlock, urls, &[name, "--shared"])
+    }
+
+    fn start(redlock: &Path, urls: &[String], lock: &[&str]) -> anyhow::Result<Self> {
         let mut command = command(redlock, urls);
-        command.args([
-            "run", "-r", name, "--owner", "release", "--wait", "60s", "--",
-        ]);
+        command.arg("run").args(lock);
+        command.args(["--owner", "release", "--wait", "60s", "--"]);
         command.args(["sh", "-c", "echo $REDLOCK_FENCE; exec cat"]);
-        Self::start(command)
-    }
-
-    /// Starts the program `reader`.
-    pub fn shared(reader: &Path, urls: &[String], name: &str) -> anyhow::Result<Self> {
-        let mut command = programs::command(reader);
-        command.arg(name).args(urls);
-        Self::start(command)
-    }
-
-    fn start(mut command: std::process::Command) -> anyhow::Result<Self> {
         Ok(Self(Child::spawn(&mut command)?))
     }
 

@@ -6,8 +6,7 @@ use std::process::{Command, Output, Stdio};
 use anyhow::Context;
 use testkit::PATIENCE;
 
-/// A program of the release that `cargo xtask beside` has built. A release without shared locks
-/// has no `reader`.
+/// A program of the release that `cargo xtask beside` has built.
 pub fn of_release(name: &str) -> anyhow::Result<PathBuf> {
     let folder = std::env::var_os("RELEASE_PROGRAMS");
     let folder = folder.context("this test needs a release: run `cargo xtask beside`")?;

@@ -9,8 +9,11 @@ use serde::de::DeserializeOwned;
 
 const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/recorded");
 
-/// The release that was recorded last.
+/// The newest release. The other recordings keep only their data and conversations.
 const NEWEST: &str = include_str!("../newest.txt").trim_ascii();
+
+/// The file that lists where the current version may differ from a recorded conversation.
+const ACCEPTED_DIFFERENCES: &str = "accepted-differences.txt";
 
 /// What a check has found, as sentences.
 type Differences = anyhow::Result<Vec<String>>;
@@ -34,7 +37,7 @@ impl Release {
         Self::at(Path::new(RECORDED).join(name))
     }
 
-    /// Runs a check for every release, and fails if it finds a difference without an upgrade step.
+    /// Runs a check for every release, and fails if it finds a difference that is not accepted.
     pub async fn check_all(check: impl AsyncFn(&Self) -> Differences) -> anyhow::Result<()> {
         Self::check_chosen(|_| true, check).await
     }
@@ -62,9 +65,9 @@ impl Release {
         let mut breaks = Vec::new();
         for name in names {
             let release = Self::named(&name);
-            let waivers = release.waivers()?;
+            let accepted = release.accepted_differences()?;
             let mut found = check(&release).await.with_context(|| name.clone())?;
-            found.retain(|line| !waivers.iter().any(|waiver| line.contains(waiver)));
+            found.retain(|line| !accepted.iter().any(|part| line.contains(part)));
             breaks.extend(found.iter().map(|line| format!("{name}: {line}")));
         }
         ensure!(
@@ -75,21 +78,16 @@ impl Release {
         Ok(())
     }
 
-    /// The breaks that have an upgrade step instead, each as a part of its sentences.
-    fn waivers(&self) -> anyhow::Result<Vec<String>> {
-        if !self.path("upgrade-steps.txt").exists() {
+    /// The accepted differences, each as a part of its sentences.
+    fn accepted_differences(&self) -> anyhow::Result<Vec<String>> {
+        if !self.path(ACCEPTED_DIFFERENCES).exists() {
             return Ok(Vec::new());
         }
-        let text = self.text("upgrade-steps.txt")?;
+        let text = self.text(ACCEPTED_DIFFERENCES)?;
         let lines = text
             .lines()
             .filter(|it| !it.is_empty() && !it.starts_with('#'));
         Ok(lines.map(str::to_owned).collect())
-    }
-
-    /// Whether this is the recording of the release `name`.
-    pub(crate) fn is(&self, name: &str) -> bool {
-        self.folder.ends_with(name)
     }
 
     /// The path of one of its files.

@@ -23,16 +23,6 @@ const UNUSABLE: [&str; 5] = [
     "UnsafeUnpin",
 ];
 
-/// Every item that a program can name, and the weaker promises that it keeps too.
-pub(super) fn all(docs: &Crate) -> anyhow::Result<Lines> {
-    let mut all = lines(docs, docs)?;
-    for line in all.clone() {
-        all.insert(format!("#[non_exhaustive] {line}"));
-        all.insert(line.replacen("pub const fn ", "pub fn ", 1));
-    }
-    Ok(all)
-}
-
 /// The items that the documentation shows. If rustdoc left out the hidden ones itself, it would
 /// also drop types that are re-exported from a hidden module.
 pub(super) fn documented(docs: &Crate) -> anyhow::Result<Lines> {

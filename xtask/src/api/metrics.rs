@@ -8,8 +8,7 @@ use super::Lines;
 /// A line for each metric in the tables of the crate's pages. Tests keep those tables current.
 pub(super) fn lines(docs: &Path) -> anyhow::Result<Lines> {
     let mut lines = Lines::new();
-    // The first release has no pages for `stock`.
-    for page in fs::read_dir(docs).into_iter().flatten() {
+    for page in fs::read_dir(docs)? {
         let page = page?.path();
         if page.extension().is_none_or(|extension| extension != "md") {
             continue;

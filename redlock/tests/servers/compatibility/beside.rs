@@ -1,5 +1,5 @@
-//! Clients of a release and of the present version on one name. `cargo xtask beside` builds the
-//! release, and runs these tests.
+//! Clients of the last release and of the present version on one name. `cargo xtask beside` builds
+//! the release, and runs these tests.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, eventually};
 use tokio::time::timeout;
 
 use super::{manager, program};
-use crate::support::cli::{Notes, assert_status, output, stdout};
+use crate::support::cli::{Notes, assert_status, output};
 use crate::support::counters::{MINUTE, counters, let_time_pass, token_of};
 use crate::support::{SECOND, command, crontab, millis};
 
@@ -123,12 +123,8 @@ async fn old_and_current_versions_use_the_same_pubsub_channel_for_lock_releases(
     until_listeners(2).await;
     second.release().await;
     let notice = next_notice().await?;
-    assert!(!notice.starts_with("present:"), "{notice}");
-    // A notice has the lock's value, which begins with the owner. The exception is cbd55d1, the
-    // only version without the program `reader`: it publishes the name of its manager.
-    if programs::of_release("reader")?.exists() {
-        assert!(notice.starts_with("release:"), "{notice}");
-    }
+    // A notice has the lock's value, which begins with the owner.
+    assert!(notice.starts_with("release:"), "{notice}");
     let third_token = third.await??.fence().get();
     assert!(first_token < second_token && second_token < third_token);
     Ok(())
@@ -156,15 +152,10 @@ async fn readers_and_writers_of_different_versions_exclude_each_other() -> anyho
     assert!(reader.fence().get() > token);
     assert!(!old_writer_gets("written").await?);
 
-    let old_reader = programs::of_release("reader")?;
-    if !old_reader.exists() {
-        // This release has no shared locks.
-        return Ok(());
-    }
     for is_release_last in [true, false] {
         let name = if is_release_last { "read-1" } else { "read-2" };
-        let old = Holder::shared(&old_reader, &urls, name)?;
-        old.token().await?;
+        let old_reader = Holder::shared(&old, &urls, name)?;
+        old_reader.token().await?;
         let new = present.lock_shared(name).await?;
         // Each version renews its own entry, and keeps that of the other.
         new.extend(Duration::from_secs(10)).await?;
@@ -178,9 +169,9 @@ async fn readers_and_writers_of_different_versions_exclude_each_other() -> anyho
         if is_release_last {
             new.release().await?;
             assert!(is_read().await?);
-            old.release().await;
+            old_reader.release().await;
         } else {
-            old.release().await;
+            old_reader.release().await;
             assert!(is_read().await?);
             new.release().await?;
         }
@@ -194,18 +185,9 @@ async fn readers_and_writers_of_different_versions_exclude_each_other() -> anyho
 async fn a_nightly_job_runs_once_across_hosts_of_an_old_and_the_current_version()
 -> anyhow::Result<()> {
     let release = programs::of_release("redlock")?;
-    let mut help = locks::command(&release, &[]);
-    help.args(["run", "--help"]);
-    let help = programs::output(help).await?;
-    assert_status(&help, 0);
-    if !stdout(&help).contains("--at-least") {
-        // This release cannot keep a lock after its job, so it has no nightly jobs.
-        return Ok(());
-    }
     for is_release_first in [true, false] {
         let (servers, urls) = nodes().await?;
         let notes = Notes::new();
-        // The line of the release's manual: it allows no longer time.
         let old_host = async || {
             let mut run = locks::command(&release, &urls);
             run.args("run -r report --at-least 5s --if-held skip --wait 2m --".split(' '));

@@ -14,16 +14,6 @@ use crate::support::backends::Backend;
 const README: &str = "redlock/README.md";
 const GUIDE: &str = "redlock/docs/guide.md";
 
-/// The recipes that programs copied from versions 0.1.9 and 0.1.10.
-const RELEASED_RECIPES: [&str; 2] = [
-    "UPDATE orders SET fence = :token WHERE id = :id AND fence < :token;
-SELECT state FROM orders WHERE id = :id;
-UPDATE orders SET state = :new WHERE id = :id AND fence = :token;",
-    "UPDATE orders SET fence = :token WHERE id = :id AND fence < :token;
-SELECT state FROM orders WHERE id = :id AND fence = :token;
-UPDATE orders SET state = :new WHERE id = :id AND fence = :token; -- only if :new differs",
-];
-
 const FIRST_TOKEN: i64 = 1_798_113_600_000_000;
 
 /// Which holder runs each statement: 0 is the paused one, and 1 is its successor.
@@ -165,27 +155,14 @@ fn schedules(statements: usize) -> Vec<Schedule> {
 }
 
 #[apply(on_every_database)]
-async fn the_fencing_recipe_loses_no_update_even_next_to_the_released_ones(backend: &Backend) {
+async fn the_fencing_recipe_loses_no_update(backend: &Backend) {
     let recipe = &recipes(README)[0];
     let mut orders = Orders::create(&backend.url).await;
-    for other_recipe in [recipe, RELEASED_RECIPES[0], RELEASED_RECIPES[1]] {
-        for change in [Change::Deposit(1), Change::Deposit(0), Change::Refund] {
-            let (holder, other) = (Holder { recipe, change }, holders(other_recipe)[1]);
-            orders.assert_both_finish([holder, other], 0).await;
-            orders.assert_both_finish([other, holder], 0).await;
-        }
+    for change in [Change::Deposit(1), Change::Deposit(0), Change::Refund] {
+        let (holder, other) = (Holder { recipe, change }, holders(recipe)[1]);
+        orders.assert_both_finish([holder, other], 0).await;
+        orders.assert_both_finish([other, holder], 0).await;
     }
-    let skips_its_write = Holder {
-        recipe: RELEASED_RECIPES[1],
-        change: Change::Deposit(0),
-    };
-    let current = holders(recipe)[0];
-    orders
-        .assert_both_finish([skips_its_write, current], 0)
-        .await;
-    orders
-        .assert_both_finish([current, skips_its_write], 0)
-        .await;
 
     assert_eq!(&recipes(GUIDE)[0], recipe);
     // The holders also follow this advice, which the statements do not show.

@@ -1,5 +1,5 @@
-//! Instances of a release and of the present version on one database. `cargo xtask beside` builds
-//! the release, and runs these tests.
+//! Instances of the last release and of the present version on one database. `cargo xtask beside`
+//! builds the release, and runs these tests.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use releases::site::{Instance, Servers, Site};
 use serde_json::{Value, json};
 use testkit::{RedisServer, eventually};
 
-use super::orders::{line, units, unknown};
+use super::orders::{line, units};
 use super::stock;
 use crate::support::shop::RECEIVED;
 
@@ -20,22 +20,6 @@ use crate::support::shop::RECEIVED;
 async fn both(site: &Site) -> anyhow::Result<[Instance; 2]> {
     let old = site.serve(&programs::of_release("stock")?, &[]).await?;
     Ok([old, site.serve(stock(), &[]).await?])
-}
-
-/// The releases before e679729 have no totals, and so no late payments.
-fn pays_late() -> anyhow::Result<bool> {
-    Ok(!(is_release("cbd55d1")? || is_release("171aedf")? || is_release("94fae6b")?))
-}
-
-/// This release refuses later migrations, and has neither the feed nor `/v1/requests`.
-fn is_cbd55d1() -> anyhow::Result<bool> {
-    is_release("cbd55d1")
-}
-
-fn is_release(name: &str) -> anyhow::Result<bool> {
-    let program = programs::of_release("stock")?;
-    let commit = program.parent().and_then(|folder| folder.file_name());
-    Ok(commit.is_some_and(|commit| commit.to_string_lossy().starts_with(name)))
 }
 
 #[tokio::test]
@@ -85,13 +69,9 @@ async fn old_and_new_versions_together_sell_each_unit_and_apply_each_request_onc
     Ok(())
 }
 
-/// Runs only with the last release whose messages have no round trip.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the build of a release: cargo xtask beside"]
 async fn old_and_new_versions_forward_to_each_others_writer() -> anyhow::Result<()> {
-    if !is_release("24c7cae")? {
-        return Ok(());
-    }
     for is_release_the_writer in [true, false] {
         let site = Site::start(Servers::MariaDb).await?;
         let mut instances = both(&site).await?;
@@ -114,7 +94,7 @@ async fn old_and_new_versions_forward_to_each_others_writer() -> anyhow::Result<
                 .contains("\nstock_is_writer 1")
         })
         .await;
-        // Sell for long enough that a sender of this version adds its round trip to its messages.
+        // Sell for long enough that the sender adds its round trip to its messages.
         for _ in 0..200 {
             tokio::try_join!(buy(writer), buy(sender))?;
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -210,13 +190,6 @@ async fn waiting_resident_orders_survive_an_upgrade_and_a_rollback() -> anyhow::
 
     let reconciled = site.run(stock(), &["reconcile"]).await?;
     assert!(reconciled.status.success(), "{reconciled:?}");
-    if is_cbd55d1()? {
-        // The manual's step for a rollback that far.
-        site.execute("CREATE TABLE later SELECT * FROM _sqlx_migrations WHERE version > 5")
-            .await?;
-        site.execute("DELETE FROM _sqlx_migrations WHERE version > 5")
-            .await?;
-    }
 
     let old = site.serve(&release, &waiting).await?;
     let record = old
@@ -227,16 +200,10 @@ async fn waiting_resident_orders_survive_an_upgrade_and_a_rollback() -> anyhow::
     Ok(())
 }
 
-/// The release keeps writing orders until its lease ends, and depends on the present version after
-/// that.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the build of a release: cargo xtask beside"]
 async fn old_and_new_resident_instances_take_payments_without_a_quorum() -> anyhow::Result<()> {
     const ORDERS: usize = 160;
-    // This release keeps its orders in a journal.
-    if is_cbd55d1()? {
-        return Ok(());
-    }
     let (site, node) = (
         Site::start(Servers::MariaDb).await?,
         RedisServer::start().await?,
@@ -273,9 +240,9 @@ async fn old_and_new_resident_instances_take_payments_without_a_quorum() -> anyh
     Ok(())
 }
 
-/// One request of each kind that the release does not know. Only the order `unpaid` keeps locked
+/// A removal, and each request for a whole order. Only the order `unpaid` keeps locked
 /// units.
-fn requests_that_the_release_lacks() -> Vec<Value> {
+fn requests_of_each_kind() -> Vec<Value> {
     let verb = |order: &str, verb: &str| {
         let body = json!({"request_id": format!("{order}-{verb}"), "reason": "für 📦"});
         post(&format!("/v1/orders/{order}/{verb}"), body)
@@ -300,17 +267,14 @@ fn requests_that_the_release_lacks() -> Vec<Value> {
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn an_old_release_reads_the_data_of_newer_endpoints_and_expires_their_holds()
+async fn the_old_version_reads_the_orders_of_the_new_one_and_expires_their_holds()
 -> anyhow::Result<()> {
     let site = Site::start(Servers::MariaDb).await?;
     let [old, new] = both(&site).await?;
     old.expect(&create("1/0", 1, 10)).await?;
     old.expect(&create("1/1", 1, 30)).await?;
-    for request in requests_that_the_release_lacks() {
+    for request in requests_of_each_kind() {
         let answer = new.expect(&request).await?;
-        if is_cbd55d1()? {
-            continue;
-        }
         let id = request["body"]["request_id"].as_str().unwrap();
         let earlier = old.expect(&get(&format!("/v1/requests/{id}"))).await?;
         let records = answer
@@ -319,18 +283,16 @@ async fn an_old_release_reads_the_data_of_newer_endpoints_and_expires_their_hold
             .unwrap_or_else(|| json!([answer]));
         assert_knows(&earlier["records"], &records);
     }
-    let mut lists = vec![
+    let changes = get("/v1/changes?after=0");
+    let seen = old.expect(&changes).await?;
+    // The two creations, the removal, and 13 requests with two records each.
+    assert_eq!(seen["items"].as_array().unwrap().len(), 3 + 13 * 2);
+    let lists = [
         get("/v1/stocks/1/0/logs"),
         get("/v1/stocks/1/1/logs"),
         get("/v1/orders/unpaid/holds"),
+        changes,
     ];
-    if !is_cbd55d1()? {
-        let changes = get("/v1/changes?after=0");
-        let seen = old.expect(&changes).await?;
-        // The two creations, the removal, and 13 requests with two records each.
-        assert_eq!(seen["items"].as_array().unwrap().len(), 3 + 13 * 2);
-        lists.push(changes);
-    }
     for list in lists {
         assert_knows(
             &old.expect(&list).await?["items"],
@@ -364,29 +326,19 @@ async fn an_old_release_reads_the_data_of_newer_endpoints_and_expires_their_hold
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn order_totals_are_correct_or_null_after_an_old_release_changes_the_order()
--> anyhow::Result<()> {
+async fn order_totals_are_correct_after_both_versions_change_the_order() -> anyhow::Result<()> {
     let site = Site::start(Servers::MariaDb).await?;
     let [old, new] = both(&site).await?;
     old.expect(&create("1/0", 1, 20)).await?;
 
-    // The release leaves the levels of this hold as they were.
-    let is_counted = pays_late()?;
-    let known_or = |known: Value, unknown| if is_counted { known } else { unknown };
     new.expect(&line("a", "touched/lock", 1, 2)).await?;
     old.expect(&order("b", "1/0/lock", 1, "touched")).await?;
     old.expect(&order("c", "1/0/unlock", 1, "touched")).await?;
-    assert_eq!(
-        units(&new, "touched").await,
-        known_or(json!([2, 0, [0, 1, 0, 0, 0]]), unknown(2, 0))
-    );
+    assert_eq!(units(&new, "touched").await, json!([2, 0, [0, 1, 0, 0, 0]]));
     new.expect(&line("d", "touched/reserve", 1, 2)).await?;
     old.expect(&order("e", "1/0/deduct", 1, "touched")).await?;
     new.expect(&line("f", "touched/deduct", 1, 1)).await?;
-    assert_eq!(
-        units(&new, "touched").await,
-        known_or(json!([0, 0, [2, 1, 0, 0, 0]]), unknown(0, 0))
-    );
+    assert_eq!(units(&new, "touched").await, json!([0, 0, [2, 1, 0, 0, 0]]));
 
     // The release must not be the one that unlocks this hold.
     drop(old);
@@ -400,19 +352,17 @@ async fn order_totals_are_correct_or_null_after_an_old_release_changes_the_order
     new.expect(&line("k", "late/return", 1, 1)).await?;
     assert_eq!(units(&new, "late").await, json!([0, 0, [3, 0, 0, 3, 1]]));
 
-    if !is_cbd55d1()? {
-        let old = site.serve(&programs::of_release("stock")?, &[]).await?;
-        let log = get("/v1/stocks/1/0/logs");
-        let (seen, written) = (old.expect(&log).await?, new.expect(&log).await?);
-        assert_knows(&seen["items"], &written["items"]);
-    }
+    let old = site.serve(&programs::of_release("stock")?, &[]).await?;
+    let log = get("/v1/stocks/1/0/logs");
+    let (seen, written) = (old.expect(&log).await?, new.expect(&log).await?);
+    assert_knows(&seen["items"], &written["items"]);
     Ok(())
 }
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
-async fn an_old_release_reads_replaced_carts_and_cannot_pay_a_cancelled_order() -> anyhow::Result<()>
-{
+async fn the_old_version_reads_replaced_carts_and_cannot_pay_a_cancelled_order()
+-> anyhow::Result<()> {
     let site = Site::start(Servers::MariaDb).await?;
     let [old, new] = both(&site).await?;
     old.expect(&create("1/0", 1, 20)).await?;
@@ -437,8 +387,10 @@ async fn an_old_release_reads_replaced_carts_and_cannot_pay_a_cancelled_order() 
     new.expect(&cancel("late")).await?;
 
     for name in ["open", "late"] {
-        let mut payments = vec![order(&format!("{name}-single"), "1/0/reserve", 2, name)];
-        payments.extend(pays_late()?.then(|| line(name, &format!("{name}/reserve"), 1, 2)));
+        let payments = [
+            order(&format!("{name}-single"), "1/0/reserve", 2, name),
+            line(name, &format!("{name}/reserve"), 1, 2),
+        ];
         for payment in payments {
             assert_eq!(old.ask(&payment).await?["status"], 409, "{payment}");
         }

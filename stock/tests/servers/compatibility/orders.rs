@@ -26,7 +26,7 @@ pub(super) async fn units(instance: &Instance, order: &str) -> Value {
     json!([line["locked"], line["reserved"], TOTALS.map(|it| &line[it])])
 }
 
-pub(super) fn unknown(locked: u64, reserved: u64) -> Value {
+fn unknown(locked: u64, reserved: u64) -> Value {
     json!([locked, reserved, TOTALS.map(|_| Value::Null)])
 }
 

@@ -15,12 +15,13 @@ async fn main() -> anyhow::Result<()> {
     let release = Release::at(next()?);
 
     let stock = programs.join("stock");
+    let redlock = programs.join("redlock");
     let mut offers = commands::list("stock", &stock).await?;
-    offers.extend(commands::list("redlock", &programs.join("redlock")).await?);
+    offers.extend(commands::list("redlock", &redlock).await?);
     release.write_lines(commands::FILE, &Vec::from_iter(offers))?;
 
     for servers in [Servers::Redis, Servers::MariaDb] {
         conversation::record(&release, servers, &stock).await?;
     }
-    locks::record(&release, &programs).await
+    locks::record(&release, &redlock).await
 }

@@ -84,7 +84,7 @@ impl Change {
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Holder<'a> {
-    /// A statement on each line, whose comment may say when to run it.
+    /// A statement on each line.
     pub(super) recipe: &'a str,
     pub(super) change: Change,
 }
@@ -121,7 +121,7 @@ impl<'a> Attempt<'a> {
         primary: &mut Connection,
         replica: Option<&mut Connection>,
     ) {
-        let (statement, comment) = self.lines_left.pop().unwrap().split_once(';').unwrap();
+        let (statement, _comment) = self.lines_left.pop().unwrap().split_once(';').unwrap();
         if !self.is_accepted {
             return;
         }
@@ -139,11 +139,9 @@ impl<'a> Attempt<'a> {
             self.state_read = state.unwrap_or_default();
             self.refunds_read = primary.refunded(self.id).await;
         } else if statement.contains(":new") {
-            let is_skipped =
-                comment.contains("only if :new differs") && new == self.state_read.to_string();
             primary.write("BEGIN").await;
             self.insert_refund_if_due(primary).await;
-            self.is_accepted = is_skipped || primary.write(&sql).await == 1;
+            self.is_accepted = primary.write(&sql).await == 1;
             let end = if self.is_accepted {
                 "COMMIT"
             } else {

@@ -210,8 +210,6 @@ pub use node::Node;
 pub use node::redis::RedisNode;
 #[cfg(feature = "sim")]
 pub use node::sim::{SimCounts, SimLink, SimNetwork, SimNode};
-#[doc(hidden)]
-pub use node::{Claim, KeyState, NodeError, NodeInfo, Reply, Request, Responder, Role};
 pub use protocol::fencing::{FencingToken, InvalidToken, MAX_FENCE_FLOOR};
 pub use protocol::limits::TtlProblem;
 pub use protocol::resource::Resource;

@@ -164,15 +164,6 @@ impl Redlock {
     }
 }
 
-// Keep this name from earlier releases, so that programs that use it still compile.
-#[doc(hidden)]
-impl Redlock {
-    #[deprecated(note = "use `node_status`")]
-    pub fn standing(&self) -> Vec<(String, Option<Cause>)> {
-        self.node_status()
-    }
-}
-
 /// Waits up to `timeout` for `condition` to hold, and returns whether it did. This has to poll,
 /// because a [`Node`](crate::Node) only reports its status when asked.
 async fn wait_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {

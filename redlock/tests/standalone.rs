@@ -5,7 +5,6 @@ mod diagnostics;
 mod documents;
 mod features;
 mod foreign_urls;
-mod former_names;
 mod leases;
 mod locking;
 mod nodes;

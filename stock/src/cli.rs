@@ -44,11 +44,6 @@ const SERVICE_LOG_FILTER: &str = "info,sqlx=error,redlock=warn,stock::service::l
 /// Exit status for an invalid setting, the same as for an unknown flag.
 const USAGE_EXIT_STATUS: u8 = 2;
 
-/// Tells users who pass a configuration file what to do instead.
-const NO_CONFIG_FILE_ADVICE: &str = "stock does not read a configuration file. Pass each setting as \
-    a variable or a flag, such as DATABASE_URL or --database-url for `database_url`. To list the \
-    settings, run `stock config` without STOCK_CONFIG and --config";
-
 /// These variables accept any text, so a trailing carriage return silently becomes part of the
 /// value.
 const FREE_TEXT_VARIABLES: [&str; 5] = [
@@ -161,10 +156,6 @@ impl Command {
 /// Runs the command that the arguments name.
 #[tokio::main]
 pub async fn main() -> ExitCode {
-    if let Some(name) = passed_config_file_option() {
-        logging::report_error(&format!("{name} cannot be used: {NO_CONFIG_FILE_ADVICE}"));
-        return ExitCode::from(USAGE_EXIT_STATUS);
-    }
     let matches = without_unusable_variables(Cli::command())
         .try_get_matches()
         .unwrap_or_else(|error| exit_with_usage_error(&error));
@@ -179,18 +170,6 @@ pub async fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
-}
-
-/// Returns the name of the flag or variable if the user passed a configuration file, which the
-/// first release supported. Silently ignoring the file would start the service on an empty database
-/// and without its token.
-fn passed_config_file_option() -> Option<&'static str> {
-    let is_flag = |word: &str| word == "--config" || word.starts_with("--config=");
-    if std::env::args_os().any(|word| is_flag(&word.to_string_lossy())) {
-        return Some("--config");
-    }
-    let file = std::env::var_os("STOCK_CONFIG").filter(|file| !file.is_empty());
-    file.map(|_| "STOCK_CONFIG")
 }
 
 /// Prints the error in clap's format and exits. Masks any argument that might be a token or a URL
@@ -252,10 +231,11 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
         Command::Check(check) => return on_heap(|| check.run()).await,
         Command::Reconcile(_) => return on_heap(|| resident::reconcile(&settings)).await,
         Command::Residents(residents) => return on_heap(|| residents.run(&settings)).await,
-        Command::Config(show) => admin::print_config(
-            matches.subcommand_matches("config").unwrap_or(matches),
-            show.json,
-        )?,
+        Command::Config(show) => {
+            settings.warm_list()?;
+            let matches = matches.subcommand_matches("config").unwrap_or(matches);
+            admin::print_config(matches, show.json)?;
+        }
         Command::Export(_) => on_heap(|| export::export(&settings)).await?,
         Command::Migrate(_) => on_heap(|| admin::migrate(&settings)).await?,
         Command::Backup(backup) => on_heap(|| backup.run()).await?,

@@ -32,7 +32,8 @@ use std::time::Duration;
 use redlock::Redlock;
 
 use self::commit_loop::Queue;
-pub(crate) use self::job::{ForwardingConditions, Job, JobError, JobResult};
+pub(crate) use self::job::ForwardingConditions;
+pub use self::job::{Job, JobError, JobResult};
 pub(crate) use self::leases::LeaseQueuing;
 use self::transaction::{JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner};
 pub(crate) use self::waits::{Wait, WaitTimeline, Waits};
@@ -42,21 +43,11 @@ use crate::store::{RowLockWait, Store};
 /// How long a job waits in the commit loop unless [`Engine::with_queue_timeout`] changes it.
 const DEFAULT_QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How jobs become transactions.
-#[derive(Debug)]
-pub(crate) enum TransactionMode {
-    /// Each job has its own transaction, and waits for its rows.
-    OnePerJob,
-    /// Waiting jobs share a transaction. With a lock manager, a job for a single record usually
-    /// takes its lease.
-    Shared {
-        locks: Option<(Redlock, LeaseQueuing)>,
-    },
-}
-
 /// Runs jobs against a store. Clones share the same runner and commit loop.
+///
+/// Each transaction locks its rows in the database, so the stock is correct even if leases fail.
 #[derive(Debug, Clone)]
-pub(crate) struct Engine {
+pub struct Engine {
     runner: Arc<TransactionRunner>,
     /// The handle of the commit loop, if transactions are shared.
     queue: Option<Queue>,
@@ -64,28 +55,42 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    /// Creates an engine. For shared transactions it spawns the commit loop, which needs a Tokio
-    /// runtime.
-    pub(crate) fn new(store: Arc<Store>, mode: TransactionMode) -> Self {
-        let label = match mode {
-            TransactionMode::OnePerJob => "row-lock",
-            TransactionMode::Shared { .. } => "redlock",
-        };
-        let runner = Arc::new(TransactionRunner::new(store, RepositoryMetrics::new(label)));
-        let queue = match mode {
-            TransactionMode::OnePerJob => None,
-            TransactionMode::Shared { locks } => Some(Queue::start(runner.clone(), locks)),
-        };
+    /// Runs each job in its own transaction, which waits for its rows. Jobs take no leases. A row
+    /// keeps its largest fencing token, so holders of old leases are still rejected.
+    pub fn row_lock(store: Arc<Store>) -> Self {
+        let runner = TransactionRunner::new(store, RepositoryMetrics::new("row-lock"));
         Self {
+            runner: Arc::new(runner),
+            queue: None,
+            queue_timeout: DEFAULT_QUEUE_TIMEOUT,
+        }
+    }
+
+    /// Lets waiting jobs share a transaction. A change of one record takes that record's lease,
+    /// which keeps the changes of different processes in order. A request over several records, a
+    /// *basket*, takes none. While the lock nodes have no quorum, changes continue without leases.
+    ///
+    /// # Panics
+    ///
+    /// Panics if it is called outside a Tokio runtime.
+    pub fn redlock(store: Arc<Store>, redlock: Redlock) -> Self {
+        Self::group_commit(store, Some((redlock, LeaseQueuing::BehindAll)))
+    }
+
+    /// Like [`redlock`](Self::redlock), but jobs take no leases if there is no lock manager.
+    pub(crate) fn group_commit(store: Arc<Store>, locks: Option<(Redlock, LeaseQueuing)>) -> Self {
+        let runner = TransactionRunner::new(store, RepositoryMetrics::new("redlock"));
+        let runner = Arc::new(runner);
+        Self {
+            queue: Some(Queue::start(runner.clone(), locks)),
             runner,
-            queue,
             queue_timeout: DEFAULT_QUEUE_TIMEOUT,
         }
     }
 
     /// Sets how long a job may wait for a shared transaction. After that it is rejected, and never
     /// applied.
-    pub(crate) fn with_queue_timeout(mut self, queue_timeout: Duration) -> Self {
+    pub fn with_queue_timeout(mut self, queue_timeout: Duration) -> Self {
         self.queue_timeout = queue_timeout;
         self
     }
@@ -95,7 +100,7 @@ impl Engine {
     }
 
     /// Applies a job completely or not at all, and returns when that is durable.
-    pub(crate) async fn run(&self, job: Job) -> JobResult {
+    pub(crate) async fn run_job(&self, job: Job) -> JobResult {
         job.request.check()?;
         match &self.queue {
             Some(queue) => queue.submit(job, self.queue_timeout).await,
@@ -137,7 +142,7 @@ impl Engine {
     }
 
     /// Finishes the waiting jobs, and releases all leases. The commit loop rejects later jobs.
-    pub(crate) async fn close(&self) {
+    pub async fn close(&self) {
         if let Some(queue) = &self.queue {
             queue.close().await;
         }

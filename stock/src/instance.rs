@@ -28,7 +28,6 @@ pub(crate) use self::lock_nodes::check_node_urls;
 pub use self::lock_nodes::{Locks, lock_nodes};
 
 use self::background::BackgroundJobs;
-pub(crate) use self::background::warm_cache_once_subscribed;
 pub(crate) use self::config::{Config, LockSource};
 use self::repository::UncachedRepository;
 use self::requirements::prepare_database;
@@ -111,12 +110,6 @@ impl Instance {
         let repository = cache
             .clone()
             .map_or_else(|| uncached.repository(), |cache| Arc::new(cache) as Arc<_>);
-        if let Some(cache) = cache.clone().filter(|_| !config.cache_warm.is_empty()) {
-            let keys = config.cache_warm.clone();
-            tokio::spawn(
-                async move { warm_cache_once_subscribed(&cache, cache.warm(&keys)).await },
-            );
-        }
         let background = config.has_background_jobs.then(|| {
             let jobs = BackgroundJobs {
                 config: config.clone(),

@@ -94,11 +94,9 @@ pub mod settings;
 pub mod store;
 mod timing;
 
+#[doc(no_inline)]
+pub use self::domain::code;
 pub use self::inventory::{Error, ErrorKind, Inventory, Line, NewRecord, RecordName, Selection};
-// Short paths for these modules, such as `stock::levels`. The documentation shows each module only
-// once.
-#[doc(hidden)]
-pub use self::{domain::*, repository::error};
 
 /// Runs the example of the README.
 #[cfg(doctest)]

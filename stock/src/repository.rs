@@ -1,13 +1,11 @@
 //! The trait for creating, reading and changing stock records.
 //!
-//! The implementations differ in how they order concurrent changes of a record. They can all share
-//! one database, because they all write the same way: they change rows in memory
+//! [`Engine`] and [`Resident`] differ in how they order concurrent changes of a record. They can
+//! share one database, because they write the same way: they change rows in memory
 //! ([`UnitOfWork`](crate::domain::unit_of_work::UnitOfWork)), and write them together with the log
 //! entries in one transaction, if the versions are still the same.
 
-pub mod redlocked;
 pub mod resident;
-pub mod row_lock;
 mod whole_order;
 
 use std::fmt;
@@ -20,17 +18,15 @@ use crate::domain::order::OrderRequest;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Change, Request};
 use crate::domain::unit_of_work::{Answer, Rejection};
-use crate::engine::{Job, JobError, JobResult};
 use crate::store::{Creation, Store};
 
 pub use futures_util::future::BoxFuture;
 
-pub use self::redlocked::Redlocked;
 pub use self::resident::Resident;
-pub use self::row_lock::RowLock;
 pub(crate) use self::whole_order::run_order;
 pub use crate::engine::error;
 pub use crate::engine::error::RepositoryError;
+pub use crate::engine::{Engine, Job, JobError, JobResult};
 
 /// How many jobs of `run_together` run at the same time, if each needs its own transaction.
 const MAX_CONCURRENT_UNBATCHED_JOBS: usize = 16;
@@ -50,7 +46,12 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     ///
     /// A dropped future leaves no lock behind. If the commit was in flight, the outcome is unknown.
     /// Retry the request with the same id to learn it.
-    fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>>;
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult>;
+
+    /// Like [`run`](Self::run), for a caller that needs no details of a rejection.
+    fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
+        Box::pin(without_details(self.run(Job::new(request))))
+    }
 
     /// Applies a request for a whole order, like [`apply`](Self::apply). The response to a lock has
     /// a record for each line. With other lines, it has one for each log entry. Without lines, it
@@ -60,19 +61,11 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     ///
     /// As with [`apply`](Self::apply), the request may still be applied.
     fn apply_order(&self, order: OrderRequest) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(into_public_result(run_order(self, order)))
-    }
-
-    /// Like `apply`, but its error has more details, such as the rejected line. The repositories of
-    /// this crate implement `run`, and their `apply` converts its result.
-    #[doc(hidden)]
-    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
-        Box::pin(async { Ok(self.apply(Arc::unwrap_or_clone(job.request)).await?.into()) })
+        Box::pin(without_details(run_order(self, order)))
     }
 
     /// Runs background jobs that share a record, in one transaction where the repository can.
     /// Returns their results in the same order.
-    #[doc(hidden)]
     fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
         let results = stream::iter(jobs).map(|job| self.run(job));
         Box::pin(results.buffered(MAX_CONCURRENT_UNBATCHED_JOBS).collect())
@@ -134,8 +127,22 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     }
 }
 
-/// Awaits a job, and converts its result into the type that the public API returns.
-pub(crate) async fn into_public_result(
+impl StockRepository for Engine {
+    fn store(&self) -> &Arc<Store> {
+        self.store()
+    }
+
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
+        Box::pin(self.run_job(job))
+    }
+
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
+        Box::pin(self.run_background_batch(jobs))
+    }
+}
+
+/// Awaits a job, and drops the line and the records that come with a rejection.
+async fn without_details(
     result: impl Future<Output = JobResult>,
 ) -> Result<Answer, RepositoryError> {
     Ok(result

@@ -15,6 +15,7 @@ mod tokens;
 mod values;
 mod warm_list;
 
+use std::ffi::OsString;
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -31,15 +32,14 @@ pub use self::tokens::Tokens;
 pub(crate) use self::tokens::{Scope, Token};
 pub use self::values::{LogFormat, RepositoryKind, Secret, TlsFiles};
 pub(crate) use self::values::{number_parser, parse_address, seconds_parser};
-pub(crate) use self::warm_list::{WarmEntry, WarmList, accept_skus};
+pub(crate) use self::warm_list::{WarmEntry, WarmList};
 pub use redlock::RestartGuard;
 use redlock::node::{mask_urls, split_urls};
 
 use self::values::{
     parse_age_of_at_least_an_hour, parse_choice, parse_host, parse_origin, parse_restart_guard,
-    parse_stock_key, parse_switch,
+    parse_switch,
 };
-use crate::domain::operation::StockKey;
 use crate::redis_address::{RedisAddress, is_bare_host};
 use crate::store::url::ALLOWED;
 use crate::store::{DatabaseUrl, InvalidDatabaseUrl};
@@ -114,9 +114,9 @@ pub struct Settings {
     #[arg(long, env = "STOCK_CACHE_CAPACITY", default_value = "100000", value_parser = number_parser(0..=100_000_000_u64))]
     pub cache_capacity: u64,
     /// Records that `stock serve` loads into the cache at startup, separated by commas. Give each
-    /// as VARIANT/WAREHOUSE ids. Requires REDIS_HOST
-    #[arg(long, env = "STOCK_CACHE_WARM", value_delimiter = ',', value_parser = parse_stock_key)]
-    pub cache_warm: Vec<StockKey>,
+    /// as a SKU, which covers all its warehouses, or as VARIANT/WAREHOUSE ids. Requires REDIS_HOST
+    #[arg(long, env = "STOCK_CACHE_WARM", value_delimiter = ',')]
+    pub cache_warm: Vec<OsString>,
     /// Age at which log entries and closed holds are deleted, such as 90d (at least 1h; m means
     /// minutes) [default: never]. If a client retries a request after that time, it is applied
     /// again

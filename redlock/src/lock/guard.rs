@@ -10,10 +10,9 @@ use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use crate::background;
-use crate::error::{ExtendError, LossReason, ReleaseError};
+use crate::error::{LossReason, ReleaseError};
 use crate::lease::Lease;
 use crate::metrics;
-use crate::protocol::fencing::FencingToken;
 use crate::round::Round;
 use crate::round::nodes::HungNodes;
 use crate::shared::Shared;
@@ -223,37 +222,6 @@ impl Deref for Guard {
 
     fn deref(&self) -> &Lease {
         &self.lease
-    }
-}
-
-// Earlier releases defined these methods on the guard, so keep them for programs that use them.
-// Forward the lease's methods by hand, because a path such as `Guard::fence` does not go through
-// `Deref`. Do not deprecate them: they shadow the lease's methods, so every `guard.fence()` would
-// warn.
-#[doc(hidden)]
-impl Guard {
-    pub fn lease(&self) -> &Lease {
-        self
-    }
-
-    pub fn fence(&self) -> FencingToken {
-        self.lease().fence()
-    }
-
-    pub fn validity(&self) -> Duration {
-        self.lease().validity()
-    }
-
-    pub fn is_valid(&self) -> bool {
-        self.lease().is_valid()
-    }
-
-    pub fn lost(&self) -> impl Future<Output = LossReason> + Send + use<> {
-        self.lease().lost()
-    }
-
-    pub async fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
-        self.lease().extend(ttl).await
     }
 }
 

@@ -49,9 +49,6 @@ pub struct NodePreflight {
     /// you set [`remember_tokens`](crate::Builder::remember_tokens). It is not reported as a
     /// warning, because it only matters if you lock many names.
     pub long_counters: Option<String>,
-    #[doc(hidden)]
-    #[deprecated(note = "use `ineligible`")]
-    pub barred: Option<Cause>,
     short_down_after: Option<Duration>,
     is_sharding_proxy: bool,
     /// The warnings about this node, without its name.
@@ -263,11 +260,9 @@ impl NodeFindings {
             .is_some_and(|failure| failure.kind == FailureKind::ShardingProxy);
         let ineligible = self.rejection.or(failure).map(|failure| failure.cause);
         let long_counters = self.status.long_counters.filter(|_| self.report.is_ok());
-        #[expect(deprecated, reason = "earlier programs read it")]
         NodePreflight {
             node: node.to_owned(),
             info: self.report,
-            barred: ineligible.clone(),
             ineligible,
             restricts_names,
             long_counters: long_counters.map(long_lived_counters_note),

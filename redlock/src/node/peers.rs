@@ -34,11 +34,6 @@ pub struct Peers {
     moves: Arc<Notify>,
 }
 
-// Declare `Peers` unwind-safe despite its mutex, because a panic cannot leave an update of
-// `servers` half done.
-impl std::panic::UnwindSafe for Peers {}
-impl std::panic::RefUnwindSafe for Peers {}
-
 /// The latest report from a node's server.
 #[derive(Debug)]
 struct ServerReport {

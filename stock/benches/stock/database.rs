@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 use sqlx::{AssertSqlSafe, Connection, MySqlConnection, Row};
-use stock::operation::MAX_INTEGER;
+use stock::domain::operation::MAX_INTEGER;
 use stock::store::url::MySqlUrl;
 use stock::store::{self, DatabaseUrl, Store};
 use stock::{Inventory, NewRecord, RecordName};

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use stock::request::RequestId;
+use stock::domain::request::RequestId;
 
 use crate::plan::Plan;
 use crate::scene::Asks;

@@ -14,12 +14,11 @@ use super::redis_task;
 use super::shared::Shared;
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::StockRecord;
-use crate::domain::request::Request;
-use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::domain::unit_of_work::Rejection;
 use crate::engine::{Job, JobError, JobResult};
 use crate::finish_on_drop::FinishOnDrop;
 use crate::repository::error::RepositoryError;
-use crate::repository::{BoxFuture, Level, Read, StockRepository, into_public_result};
+use crate::repository::{BoxFuture, Level, Read, StockRepository};
 use crate::store::{Creation, Store};
 
 /// A record whose read took longer than this is not written to Redis. A newer version may have been
@@ -220,8 +219,7 @@ impl Cached {
             }) => {}
             // The request was rejected, perhaps as sold out, but the rejection does not include the
             // current records. Read them again, so that the cache does not show units that are
-            // sold. This happens with a `StockRepository` from another crate, whose rejections
-            // never include records.
+            // sold.
             Err(JobError::Rejected { records, .. }) if records.is_empty() && !keys.is_empty() => {
                 Box::pin(self.refresh_from_database(keys)).await;
             }
@@ -314,10 +312,6 @@ impl StockRepository for Cached {
     }
 
     /// Continues if the future is dropped, so that the cache learns of the change.
-    fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(into_public_result(self.run(Job::new(request))))
-    }
-
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
         Box::pin(FinishOnDrop::new(self.clone().run_and_cache(job)))
     }

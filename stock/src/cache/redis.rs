@@ -12,15 +12,9 @@ use redis::{IntoConnectionInfo as _, RedisResult, Script, Value};
 use super::Settings;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::redis::connection::{
-    Connection, LEGACY_DATABASE_ADDRESS_KEY, OWNING_DATABASE_IDENTITY_KEY,
-};
+use crate::redis::connection::{Connection, GENERATION_KEY, OWNING_DATABASE_IDENTITY_KEY};
 use crate::redis::record::{self, CacheMessage, RECORD_FIELDS, cache_channel_name};
 use crate::redis_address::RedisAddress;
-
-/// The key that holds the generation, which counts how often the cache was cleared. It never
-/// expires.
-const GENERATION_KEY: &str = "product_stock:generation";
 
 static PUT_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("put.lua")));
 static HEARTBEAT_SCRIPT: LazyLock<Script> =
@@ -195,7 +189,7 @@ pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
         .atomic()
         .cmd("INCR")
         .arg(GENERATION_KEY)
-        .del(&[OWNING_DATABASE_IDENTITY_KEY, LEGACY_DATABASE_ADDRESS_KEY])
+        .del(OWNING_DATABASE_IDENTITY_KEY)
         .ignore();
     pipeline
         .publish(

@@ -15,8 +15,8 @@ use super::show_only_settings;
 use crate::cache::{self, Cached, Warmed};
 use crate::instance::{check_node_urls, lock_nodes};
 use crate::redis_address::RedisAddress;
-use crate::repository::RowLock;
-use crate::settings::{Settings, SettingsError, Shown, WarmEntry, WarmList, accept_skus, shown};
+use crate::repository::Engine;
+use crate::settings::{Settings, SettingsError, Shown, WarmEntry, WarmList, shown};
 use crate::store::{self, DatabaseUrl, Store};
 
 #[derive(Debug, Subcommand)]
@@ -42,17 +42,11 @@ pub(crate) struct Clear {
 }
 
 #[derive(Debug, Args)]
-#[command(mut_args = accept_skus)]
 pub(crate) struct Warm {
     /// Records to load: a SKU for all its warehouses, or the ids VARIANT/WAREHOUSE [default:
     /// STOCK_CACHE_WARM].
     #[arg(value_name = "RECORD")]
     records: Vec<WarmEntry>,
-    // NOTE: keep this field before `settings`. Both fields read the flag `--cache-warm`, and clap
-    // fills them in order. This field must take the values first, because they may be SKUs, which
-    // `settings.cache_warm` cannot hold.
-    #[command(flatten)]
-    listed: WarmList,
     #[command(flatten)]
     settings: Settings,
 }
@@ -105,16 +99,17 @@ impl Cache {
                     "{removed} records removed from the cache, generation {generation} begins"
                 ))?;
             }
-            Self::Warm(Warm {
-                records, listed, ..
-            }) => {
-                let named: WarmList = records.iter().cloned().collect();
-                let list = if named.is_empty() { listed } else { &named };
+            Self::Warm(Warm { records, .. }) => {
+                let list = if records.is_empty() {
+                    settings.warm_list()?
+                } else {
+                    records.iter().cloned().collect()
+                };
                 let Warmed {
                     redis,
                     database,
                     missing,
-                } = warm_cache(settings, &address, list).await?;
+                } = warm_cache(settings, &address, &list).await?;
                 print_line(format_args!(
                     "{database} records loaded into {address}, {redis} were already there, \
                      {missing} do not exist"
@@ -159,7 +154,7 @@ async fn warm_cache(
         redis: Some(address.clone()),
         ..cache::Settings::default()
     };
-    let cache = Cached::new(Arc::new(RowLock::new(store.clone())), &cache_settings);
+    let cache = Cached::new(Arc::new(Engine::row_lock(store.clone())), &cache_settings);
     anyhow::ensure!(
         cache.connected(SHARED_CACHE_TIMEOUT).await,
         "{address} does not respond"

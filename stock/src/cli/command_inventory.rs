@@ -48,7 +48,6 @@ fn command_config(settings: &Settings) -> anyhow::Result<Config> {
         settings.repository = RepositoryKind::RowLock;
     }
     settings.cache_capacity = 0;
-    settings.cache_warm.clear();
     Ok(Config {
         has_background_jobs: false,
         ..Config::from_settings(&settings, Mode::Service)?

@@ -33,6 +33,7 @@ pub(crate) struct Serve {
 
 /// Runs the service until it receives a shutdown signal.
 pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode> {
+    let warm_list = settings.base.warm_list()?;
     let mut signals = Signals::listen()?;
     // Install the metrics recorder first, because metrics that are reported earlier are lost.
     metrics::install();
@@ -51,7 +52,7 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
     let instance = Arc::new(instance);
     let service = listener.open(instance.clone(), Mode::Service);
     let inventory = service.inventory().clone();
-    tokio::spawn(inventory.warm_up(settings.warm_list.clone()));
+    tokio::spawn(inventory.warm_up(warm_list));
     let url = service.url();
     let database = instance.store().url();
     print_line(format_args!(

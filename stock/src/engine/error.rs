@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use redis::RedisError;
-use redlock::LockError;
 
 use crate::domain::code::Code;
 use crate::domain::operation::StockKey;
@@ -39,8 +38,6 @@ pub enum RepositoryError {
         key: StockKey,
         retry_after: Duration,
     },
-    #[error("the lock nodes are unavailable")]
-    LocksUnavailable { source: LockError },
     #[error("the lease on {key} ended before the commit")]
     LeaseLost { key: StockKey },
     /// A newer lease has written the record, and the request could not get a lease with a larger
@@ -78,7 +75,6 @@ impl RepositoryError {
             Self::Rejected(error) => error.code(),
             Self::ResidentUnavailable { .. } => Code::ResidentUnavailable,
             Self::LockContended { .. } => Code::LockContended,
-            Self::LocksUnavailable { .. } => Code::LocksUnavailable,
             Self::LeaseLost { .. } => Code::LeaseLost,
             Self::StaleFence { .. } => Code::StaleFence,
             Self::Overloaded => Code::Overloaded,

@@ -15,7 +15,8 @@ use crate::store::conflict::ConflictCause;
 /// so it is free to gain fields.
 #[derive(Debug, Clone)]
 pub struct Job {
-    pub(crate) request: Arc<Request>,
+    /// What to apply.
+    pub request: Arc<Request>,
     /// The records whose rows the job locks: sorted, without duplicates.
     pub(crate) keys: Vec<StockKey>,
     pub(crate) arrived: Instant,
@@ -69,7 +70,7 @@ impl Job {
 }
 
 /// The records after a job was applied, or the reason why it failed.
-pub(crate) type JobResult = Result<FullAnswer, JobError>;
+pub type JobResult = Result<FullAnswer, JobError>;
 
 /// Why a job failed. Other crates see a [`RepositoryError`] instead and cannot name this type, so
 /// it is free to gain variants.

@@ -12,10 +12,8 @@ use super::member::Member;
 use super::peer::{Peer, SendOutcome};
 use super::wire::{Reply, WireJob, WireRequest};
 use crate::domain::operation::StockKey;
-use crate::domain::request::Request;
-use crate::domain::unit_of_work::Answer;
 use crate::engine::{Job, JobError, JobResult, Wait};
-use crate::repository::{BoxFuture, RepositoryError, StockRepository, into_public_result};
+use crate::repository::{BoxFuture, RepositoryError, StockRepository};
 use crate::store::Store;
 use crate::store::conflict::ConflictCause;
 use crate::timing::FORWARDED_QUEUE_TIMEOUT;
@@ -157,12 +155,6 @@ impl Sender {
 impl StockRepository for Sender {
     fn store(&self) -> &Arc<Store> {
         self.local.store()
-    }
-
-    fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(into_public_result(
-            self.forward_or_run_locally(Job::new(request)),
-        ))
     }
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {

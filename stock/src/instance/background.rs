@@ -1,5 +1,4 @@
-//! The background jobs of an instance, such as expiring holds, pruning the log and warming the
-//! cache.
+//! The background jobs of an instance, such as expiring holds and pruning the log.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -13,7 +12,7 @@ use super::config::Config;
 use super::requirements::{
     SHARED_CACHE_NOTE_TTL, prepare_database, record_shared_cache_in_database,
 };
-use crate::cache::{Cached, Warmed};
+use crate::cache::Cached;
 use crate::error_chain::chain;
 use crate::expiry::HoldExpiry;
 use crate::repository::StockRepository;
@@ -33,9 +32,6 @@ const PREPARE_DATABASE_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// instances rarely prune at the same time.
 const LOG_PRUNING_INTERVAL_RANGE: Range<Duration> =
     Duration::from_secs(1_800)..Duration::from_secs(5_400);
-
-/// How long to wait for Redis before the cache is warmed.
-const WARM_UP_REDIS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The state that the background jobs need.
 pub(super) struct BackgroundJobs {
@@ -129,31 +125,6 @@ async fn prune_log_and_closed_holds(store: &Store, retention: Duration) {
         Err(error) => tracing::warn!(
             error = %chain(&error),
             "failed to delete old log entries"
-        ),
-    }
-}
-
-/// Waits until the cache is subscribed to updates from other instances, then runs `load` and logs
-/// the result. Loading any earlier would be wasted, because subscribing drops all cached records.
-pub(crate) async fn warm_cache_once_subscribed<E: std::error::Error + 'static>(
-    cache: &Cached,
-    load: impl Future<Output = Result<Warmed, E>>,
-) {
-    if !cache.connected(WARM_UP_REDIS_TIMEOUT).await {
-        return tracing::warn!(
-            "skipping the cache warm-up, because this instance is not receiving cache updates from \
-             Redis"
-        );
-    }
-    match load.await {
-        Ok(Warmed {
-            redis,
-            database,
-            missing,
-        }) => tracing::info!(redis, database, missing, "the cache is warm"),
-        Err(error) => tracing::warn!(
-            error = %chain(&error),
-            "failed to warm the cache"
         ),
     }
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard};
 
-use crate::domain::operation::StockKey;
 use crate::engine::LeaseQueuing;
 use crate::redis_address::RedisAddress;
 use crate::settings::{LEASE, RepositoryKind, Secret, Settings, SettingsError};
@@ -28,7 +27,6 @@ pub(crate) struct Config {
     pub(crate) redis: Option<RedisAddress>,
     pub(crate) resident_lag: Duration,
     pub(crate) cache_capacity: u64,
-    pub(crate) cache_warm: Vec<StockKey>,
     pub(crate) retention: Option<Duration>,
     pub(crate) request_timeout: Duration,
     /// `BehindAll` for programs that use `Inventory`.
@@ -87,7 +85,6 @@ impl Default for Config {
             redis: None,
             resident_lag: Duration::ZERO,
             cache_capacity: 100_000,
-            cache_warm: Vec::new(),
             retention: None,
             request_timeout: Duration::from_secs(30),
             queuing: LeaseQueuing::BehindPrograms,
@@ -119,7 +116,6 @@ impl Config {
             redis: settings.redis()?,
             resident_lag: settings.resident_lag,
             cache_capacity: settings.cache_capacity,
-            cache_warm: settings.cache_warm.clone(),
             retention: settings.retention,
             request_timeout: settings.request_timeout,
             queuing: LeaseQueuing::BehindPrograms,

@@ -9,15 +9,14 @@ use super::config::{Config, LockSource, missing_redis_error};
 use super::lock_nodes::Locks;
 use crate::error_chain::chain;
 use crate::repository::resident::ResidentConfig;
-use crate::repository::{Redlocked, Resident, RowLock, StockRepository};
+use crate::repository::{Engine, Resident, StockRepository};
 use crate::settings::RepositoryKind;
 use crate::store::Store;
 
 /// The repository behind the cache. Each kind closes differently.
 #[derive(Debug)]
 pub(super) enum UncachedRepository {
-    RowLock(Arc<RowLock>),
-    Redlocked(Arc<Redlocked>),
+    Engine(Engine),
     Resident(Arc<Resident>),
 }
 
@@ -28,7 +27,7 @@ impl UncachedRepository {
         locks: &Locks,
     ) -> anyhow::Result<Self> {
         Ok(match (config.repository, &config.redis) {
-            (RepositoryKind::RowLock, _) => Self::RowLock(Arc::new(RowLock::new(store.clone()))),
+            (RepositoryKind::RowLock, _) => Self::Engine(Engine::row_lock(store.clone())),
             (RepositoryKind::Redlock, _) => {
                 // Let a request wait for its turn until a second before its timeout, or for half of
                 // a short timeout. A request that starts by then has time to finish. One that still
@@ -39,8 +38,8 @@ impl UncachedRepository {
                     .max(timeout / 2);
                 let takes_leases = !matches!(config.locks, LockSource::None);
                 let locks = takes_leases.then(|| (locks.redlock.clone(), config.queuing));
-                let repository = Redlocked::with_locks(store.clone(), locks);
-                Self::Redlocked(Arc::new(repository.wait(wait)))
+                let engine = Engine::group_commit(store.clone(), locks);
+                Self::Engine(engine.with_queue_timeout(wait))
             }
             (RepositoryKind::Resident, Some(address)) => {
                 let config = ResidentConfig {
@@ -59,8 +58,7 @@ impl UncachedRepository {
 
     pub(super) fn repository(&self) -> Arc<dyn StockRepository> {
         match self {
-            Self::RowLock(repository) => repository.clone(),
-            Self::Redlocked(repository) => repository.clone(),
+            Self::Engine(engine) => Arc::new(engine.clone()),
             Self::Resident(repository) => repository.clone(),
         }
     }
@@ -68,10 +66,7 @@ impl UncachedRepository {
     /// Waits for all requests to finish. Returns false if that takes longer than `within`.
     pub(super) async fn close(&self, within: Duration) -> bool {
         match self {
-            Self::RowLock(_) => true,
-            Self::Redlocked(repository) => tokio::time::timeout(within, repository.close())
-                .await
-                .is_ok(),
+            Self::Engine(engine) => tokio::time::timeout(within, engine.close()).await.is_ok(),
             Self::Resident(repository) => match repository.close(within).await {
                 Ok(()) => true,
                 Err(error) => {

@@ -40,7 +40,7 @@ pub(super) async fn prepare_database(config: &Config, store: &Store) -> anyhow::
         record_shared_cache_in_database(store).await;
     }
     match (config.repository, &config.locks) {
-        // Do not compare this instance's lock nodes with the list in the database. `RowLock` uses
+        // Do not compare this instance's lock nodes with the list in the database. `row-lock` uses
         // no lock nodes. If the caller has supplied its own lock manager, the addresses of its
         // nodes are unknown here.
         (RepositoryKind::RowLock, _) | (_, LockSource::Caller(_)) => Ok(()),

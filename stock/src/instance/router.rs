@@ -4,10 +4,8 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::RwLock;
 
-use crate::domain::request::Request;
-use crate::domain::unit_of_work::Answer;
 use crate::engine::{Job, JobResult};
-use crate::repository::{BoxFuture, RepositoryError, StockRepository, into_public_result};
+use crate::repository::{BoxFuture, StockRepository};
 use crate::store::Store;
 
 /// Passes jobs to the sender of a running service, and otherwise to the local repository.
@@ -34,10 +32,6 @@ impl Router {
 impl StockRepository for Router {
     fn store(&self) -> &Arc<Store> {
         self.local.store()
-    }
-
-    fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(into_public_result(self.run(Job::new(request))))
     }
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {

@@ -158,7 +158,7 @@ impl Inventory {
         let search = RecordSearch {
             filter: &filter,
             warehouse_id,
-            until: Some(self.search_deadline()),
+            until: self.search_deadline(),
         };
         let page = self.store().search(&search, cursor, size);
         self.write_back_then_read(WriteBackScope::Nothing, page)
@@ -265,7 +265,7 @@ impl Inventory {
         let warehouse_id = warehouse_id.map(Id::new).transpose()?;
         let page = self
             .store()
-            .order_holds_in_warehouse(&order_id, warehouse_id, cursor, size);
+            .order_holds(&order_id, warehouse_id, cursor, size);
         let page = self.write_back_then_read(WriteBackScope::All, page).await?;
         self.page_with_skus(page, |hold| hold.key).await
     }

@@ -17,8 +17,9 @@ use crate::error_chain::chain;
 /// database by its server or cluster.
 pub(crate) const OWNING_DATABASE_IDENTITY_KEY: &str = "product_stock:identity";
 
-/// The key under which earlier releases record the same database, identified by its address.
-pub(crate) const LEGACY_DATABASE_ADDRESS_KEY: &str = "product_stock:database";
+/// The key that holds the generation, which counts how often the cache was cleared. It never
+/// expires.
+pub(crate) const GENERATION_KEY: &str = "product_stock:generation";
 
 /// The pause after the first failure. It doubles with each further one.
 const FIRST_RECONNECT_DELAY: Duration = Duration::from_millis(100);
@@ -130,12 +131,9 @@ async fn reject_cluster_or_sentinel(commands: &mut MultiplexedConnection) -> Red
 /// calls.
 async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
     let script = Script::new("return 0");
+    // These two keys are in different slots.
     let mut call = script.key(OWNING_DATABASE_IDENTITY_KEY);
-    match call
-        .key(LEGACY_DATABASE_ADDRESS_KEY)
-        .invoke_async::<()>(commands)
-        .await
-    {
+    match call.key(GENERATION_KEY).invoke_async::<()>(commands).await {
         Ok(()) => Ok(false),
         Err(error) if error.code().is_none() => Err(error),
         Err(error) => {

@@ -56,11 +56,10 @@ use self::redis::{NewOrder, ResidentRedis, TakeResult};
 use self::request_ids::RequestIdUsage;
 use self::residence::ResidenceCache;
 use self::sync::WriteBackTask;
-use super::{BoxFuture, Redlocked, StockRepository, into_public_result};
+use super::{BoxFuture, Engine, StockRepository};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::domain::request::{Request, RequestId};
-use crate::domain::unit_of_work::Answer;
+use crate::domain::request::RequestId;
 use crate::engine::{Job, JobResult};
 use crate::repository::error::RepositoryError;
 use crate::store::Store;
@@ -113,7 +112,7 @@ impl ResidentConfig {
 /// it is dropped; [`close`](Self::close) writes everything first.
 #[derive(Debug)]
 pub struct Resident {
-    db_repository: Redlocked,
+    db_repository: Engine,
     redis: Arc<ResidentRedis>,
     /// Looks up request ids in the database's log, in batches.
     log_lookups: Batcher<RequestId, bool>,
@@ -151,7 +150,7 @@ impl Resident {
         let (batcher_store, batcher_redis) = (store.clone(), redis.clone());
         let log_lookups = Batcher::new(move |ids| request::are_logged(batcher_store.clone(), ids));
         let order_batcher = Batcher::new(move |orders| batcher_redis.clone().take_orders(orders));
-        let db_repository = Redlocked::new(store, redlock.clone());
+        let db_repository = Engine::redlock(store, redlock.clone());
         let sync = WriteBackTask::new(redis.clone(), db_repository.clone(), redlock, config.lag);
         let (sync, tasks) = (Arc::new(sync), TaskTracker::new());
         tasks.spawn(sync.clone().run());
@@ -234,10 +233,6 @@ impl Resident {
 impl StockRepository for Resident {
     fn store(&self) -> &Arc<Store> {
         self.db_repository.store()
-    }
-
-    fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(into_public_result(self.run(Job::new(request))))
     }
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {

@@ -60,8 +60,7 @@ fn docs_router(description: Value) -> Router<App> {
     let page = get(Html(include_str!("pages/docs.html")));
     Router::from(assets)
         .route("/docs", page.clone())
-        .route("/docs/", page.clone())
-        .route("/docs/index.html", page)
+        .route("/docs/", page)
 }
 
 fn static_files_router() -> Router<App> {

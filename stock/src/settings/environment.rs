@@ -6,14 +6,11 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 use redlock::node::mask_urls;
 
-use super::warm_list::has_skus_for_ids_only_flag;
 use super::{DEFAULT_DATABASE, ServiceSettings, Settings, Tokens};
 use crate::store::url::mask;
 
 /// Ignores variables without a usable value: empty ones, and those like `REDIS_PORT=tcp://…`, which
-/// Kubernetes sets for a service called `redis`. The defaults apply then. [`Settings`] cannot hold
-/// SKUs, so a `STOCK_CACHE_WARM` with a SKU is ignored too. Only `stock serve` and `stock cache
-/// warm` load such a list.
+/// Kubernetes sets for a service called `redis`. The defaults apply then.
 #[must_use]
 pub fn without_unusable_variables(command: Command) -> Command {
     let command = with_env_vars_as_value_names(command).mut_args(|arg| {
@@ -21,10 +18,7 @@ pub fn without_unusable_variables(command: Command) -> Command {
             .get_env()
             .and_then(|name| Some((name.to_owned(), std::env::var_os(name)?)));
         match value {
-            Some((name, value))
-                if is_empty_or_container_link(&name, &value)
-                    || has_skus_for_ids_only_flag(&arg, &value) =>
-            {
+            Some((name, value)) if is_empty_or_container_link(&name, &value) => {
                 arg.env(None::<&'static str>)
             }
             _ => arg,

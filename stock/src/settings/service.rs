@@ -7,7 +7,7 @@ use url::Host;
 
 use super::tokens::{Scope, Token, Tokens, entry_error};
 use super::values::seconds_parser;
-use super::{LEASE, SHORTEST_TOKEN, Settings, SettingsError, WarmList, accept_skus};
+use super::{LEASE, SHORTEST_TOKEN, Settings, SettingsError};
 
 /// All settings of `stock serve`.
 ///
@@ -16,13 +16,7 @@ use super::{LEASE, SHORTEST_TOKEN, Settings, SettingsError, WarmList, accept_sku
 /// their defaults for programs that use the library.
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Settings (each is also a variable)")]
-#[command(mut_args = accept_skus)]
 pub(crate) struct ServiceSettings {
-    // NOTE: keep this field before `base`. Both fields read the flag `--cache-warm`, and clap
-    // fills them in order. This field must take the values first, because they may be SKUs,
-    // which `base.cache_warm` cannot hold.
-    #[command(flatten)]
-    pub(crate) warm_list: WarmList,
     #[command(flatten)]
     pub(crate) base: Settings,
     #[command(flatten)]
@@ -49,7 +43,6 @@ impl ServiceSettings {
     /// Builds the settings from the public types, with defaults for everything else.
     pub(crate) fn new(base: Settings, tokens: Tokens) -> Self {
         Self {
-            warm_list: WarmList::default(),
             base,
             tokens,
             advertise: None,

@@ -97,7 +97,9 @@ fn valid_setting_values_are_parsed_from_their_variables() {
     assert_eq!(
         with("STOCK_CACHE_WARM", "2/0, 3/0")
             .unwrap()
-            .cache_warm
+            .warm_list()
+            .unwrap()
+            .keys
             .len(),
         2
     );

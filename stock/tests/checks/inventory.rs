@@ -1,7 +1,7 @@
 //! Checks of an `Inventory` that hold with every kind of repository behind it.
 
-use stock::operation::{Id, Operation};
-use stock::request::{Change, OrderId, Request};
+use stock::domain::operation::{Id, Operation};
+use stock::domain::request::{Change, OrderId, Request};
 use stock::store::PageSize;
 use stock::{Inventory, NewRecord, RecordName, Selection};
 

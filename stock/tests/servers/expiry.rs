@@ -7,9 +7,9 @@ mod failures;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::operation::{Operation, StockKey};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, OrderId};
 use stock::repository::StockRepository;
-use stock::request::{Change, OrderId};
 use testkit::{RedisServer, eventually};
 
 use crate::support::backends::{Backend, migrated, sim_locks};

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use stock::RecordName;
 use stock::cache::{Cached, Settings};
-use stock::operation::{Operation, StockKey};
-use stock::order::{OrderLine, OrderRequest, Verb};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::order::{OrderLine, OrderRequest, Verb};
+use stock::domain::request::Change;
 use stock::repository::{Level, Read, StockRepository};
-use stock::request::Change;
 use testkit::{PATIENCE, eventually};
 
 use crate::support::backends::Backend;

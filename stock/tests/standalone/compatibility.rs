@@ -5,7 +5,7 @@ use std::path::Path;
 use macro_rules_attribute::apply;
 use releases::script::{change, create, get};
 use releases::site::{Servers, Site};
-use releases::{Release, commands, conversation, programs};
+use releases::{Release, commands, conversation};
 
 use crate::support::program::STOCK;
 use crate::support::releases::on_each_release;
@@ -45,33 +45,6 @@ async fn the_backup_is_restored_and_gives_the_same_responses(
 }
 
 #[tokio::test]
-async fn a_configuration_file_is_rejected_and_not_ignored() -> anyhow::Result<()> {
-    let folder = tempfile::tempdir()?;
-    for (name, variable, flags) in [
-        ("STOCK_CONFIG", "stock.toml", &[][..]),
-        ("--config", "", &["--config", "stock.toml"]),
-        ("--config", "", &["--config=stock.toml"]),
-    ] {
-        let mut migrate = programs::command(stock());
-        migrate.arg("migrate").args(flags).current_dir(&folder);
-        migrate.env("STOCK_CONFIG", variable);
-        let output = programs::output(migrate).await?;
-        let said = String::from_utf8(output.stderr)?;
-        assert_eq!(output.status.code(), Some(2), "{said}");
-        assert!(
-            said.contains(name) && said.contains("DATABASE_URL"),
-            "{said}"
-        );
-        assert_eq!(
-            std::fs::read_dir(&folder)?.count(),
-            0,
-            "no database is made"
-        );
-    }
-    Ok(())
-}
-
-#[tokio::test]
 async fn creating_a_record_can_be_retried_after_its_log_entry_was_pruned() -> anyhow::Result<()> {
     // The log of 1/0 is pruned. It was created with 100 units of product 7.
     let site = Site::restore(Servers::None, &Release::named("171aedf")).await?;
@@ -89,16 +62,5 @@ async fn creating_a_record_can_be_retried_after_its_log_entry_was_pruned() -> an
         assert_eq!(instance.ask(&request).await?["status"], status, "{request}");
     }
     assert_eq!(instance.expect(&get("/v1/stocks/1/0")).await?, before);
-    Ok(())
-}
-
-#[tokio::test]
-async fn the_api_docs_page_is_served_at_all_its_released_urls() -> anyhow::Result<()> {
-    let site = Site::start(Servers::None).await?;
-    let instance = site.serve(stock(), &[]).await?;
-    let page = instance.expect(&get("/docs")).await?;
-    for path in ["/docs/", "/docs/index.html"] {
-        assert_eq!(instance.expect(&get(path)).await?, page);
-    }
     Ok(())
 }

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use stock::domain::operation::Operation;
+use stock::domain::request::{Change, Request, RequestId};
 use stock::expiry::ExpiryReport;
 use stock::instance::{Instance, Mode};
-use stock::operation::Operation;
 use stock::repository::StockRepository;
-use stock::request::{Change, Request, RequestId};
 use stock::settings::Settings;
 use stock::store::PageSize;
 use testkit::{PATIENCE, eventually};
@@ -69,7 +69,7 @@ async fn a_stale_list_of_expired_holds_unlocks_no_hold_that_has_changed_since() 
     expired(&backend, 2).await;
     let list = backend
         .store
-        .expired_holds(None, PageSize::default())
+        .due_holds(None, PageSize::default())
         .await
         .unwrap()
         .items;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::request::Request;
+use stock::domain::request::Request;
 use stock::settings::RepositoryKind;
 use stock::{ErrorKind, Inventory};
 use testkit::eventually;

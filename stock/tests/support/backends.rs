@@ -9,8 +9,8 @@ use std::time::Duration;
 use redlock::{Redlock, RestartGuard, SimNode};
 use sqlx::sqlite::{SqliteConnection, SqliteRow};
 use sqlx::{AssertSqlSafe, Connection, Row};
-use stock::operation::StockKey;
-use stock::repository::{Redlocked, RowLock, StockRepository};
+use stock::domain::operation::StockKey;
+use stock::repository::{Engine, StockRepository};
 use stock::settings::LEASE;
 use stock::store::{self, Access, DatabaseUrl, Store, StoreError, Writers};
 use tempfile::TempDir;
@@ -88,11 +88,11 @@ impl Backend {
     }
 
     pub(crate) fn row_lock(&self) -> Arc<dyn StockRepository> {
-        Arc::new(RowLock::new(self.store.clone()))
+        Arc::new(Engine::row_lock(self.store.clone()))
     }
 
     pub(crate) fn redlocked(&self, redlock: &Redlock) -> Arc<dyn StockRepository> {
-        Arc::new(Redlocked::new(self.leased.clone(), redlock.clone()))
+        Arc::new(Engine::redlock(self.leased.clone(), redlock.clone()))
     }
 }
 

@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use metrics_exporter_prometheus::PrometheusHandle;
 use stock::cache::{Cached, Settings};
-use stock::error::RepositoryError;
-use stock::operation::{Operation, StockKey};
-use stock::record::StockRecord;
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::record::StockRecord;
+use stock::domain::request::Change;
 use stock::redis_address::RedisAddress;
-use stock::repository::{BoxFuture, Level, Read, RowLock, StockRepository};
-use stock::request::{Change, Request};
+use stock::repository::RepositoryError;
+use stock::repository::{BoxFuture, Engine, Job, JobResult, Level, Read, StockRepository};
 use stock::store::Store;
-use stock::unit_of_work::Answer;
 use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, eventually};
 use tokio::sync::Semaphore;
 
@@ -31,7 +30,7 @@ pub(crate) struct Watched {
 impl Watched {
     /// Opens the gate.
     pub(crate) fn new(store: &Arc<Store>) -> Arc<Self> {
-        let inner = Arc::new(RowLock::new(store.clone()));
+        let inner = Arc::new(Engine::row_lock(store.clone()));
         Arc::new(Self {
             inner,
             reads: AtomicU64::new(0),
@@ -57,8 +56,8 @@ impl StockRepository for Watched {
         self.inner.store()
     }
 
-    fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        self.inner.apply(request)
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
+        self.inner.run(job)
     }
 
     fn get(&self, key: StockKey) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use serde_json::Value;
+use stock::domain::request::RequestId;
 use stock::instance::{Instance, Mode};
-use stock::request::RequestId;
 use stock::service::{BoundListener, Service};
 use stock::settings::{Settings, Tokens};
 use tempfile::TempDir;

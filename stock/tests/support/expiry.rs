@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, OrderId};
 use stock::expiry::HoldExpiry;
-use stock::operation::{Operation, StockKey};
 use stock::repository::StockRepository;
-use stock::request::{Change, OrderId};
 use stock::store::{MAX_PAGE, PageSize};
 use testkit::eventually;
 
@@ -29,7 +29,7 @@ pub(crate) async fn expired(backend: &Backend, count: usize) {
     eventually(|| async {
         backend
             .store
-            .expired_holds(None, size)
+            .due_holds(None, size)
             .await
             .unwrap()
             .items

@@ -7,9 +7,9 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use stock::operation::{Operation, Quantity, StockKey};
-use stock::record::RowWrite;
-use stock::request::{Change, RequestId};
+use stock::domain::operation::{Operation, Quantity, StockKey};
+use stock::domain::record::RowWrite;
+use stock::domain::request::{Change, RequestId};
 use stock::settings::RepositoryKind;
 use stock::store::{self, Access, Transaction};
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use redlock::Redlock;
-use stock::operation::StockKey;
+use stock::domain::operation::StockKey;
 use stock::repository::Resident;
 use stock::repository::resident::ResidentConfig;
 use stock::settings::RepositoryKind;

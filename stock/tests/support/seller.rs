@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use nix::sys::signal::{SIGKILL, SIGSTOP};
-use stock::operation::{Operation, StockKey};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, Request, RequestId};
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
-use stock::request::{Change, Request, RequestId};
 use stock::store::Access;
 use testkit::{Child, PATIENCE};
 use tokio::io::{AsyncBufReadExt, BufReader};

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use reqwest::{Method, RequestBuilder, Response};
 use serde_json::{Value, json};
+use stock::domain::request::RequestId;
 use stock::instance::{Instance, Mode};
-use stock::request::RequestId;
 use stock::service::{BoundListener, Service};
 use stock::settings::{Settings, Tokens};
 use tempfile::TempDir;

@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::error::RepositoryError;
-use stock::operation::StockKey;
-use stock::record::StockRecord;
-use stock::repository::{BoxFuture, Resident, StockRepository};
-use stock::request::Request;
+use stock::domain::operation::StockKey;
+use stock::domain::record::StockRecord;
+use stock::domain::request::Request;
+use stock::domain::unit_of_work::Answer;
+use stock::repository::RepositoryError;
+use stock::repository::{BoxFuture, Job, JobResult, Resident, StockRepository};
 use stock::store::Store;
-use stock::unit_of_work::Answer;
 
 #[derive(Debug)]
 pub(crate) struct Settled(pub(crate) Arc<Resident>);
@@ -33,8 +33,9 @@ impl StockRepository for Settled {
         self.0.store()
     }
 
-    fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(self.apply_and_settle(request))
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
+        let request = Arc::unwrap_or_clone(job.request);
+        Box::pin(async { Ok(self.apply_and_settle(request).await?.into()) })
     }
 
     fn get(&self, key: StockKey) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use nix::sys::signal::SIGSTOP;
 use redlock::{Redlock, RestartGuard};
-use stock::operation::{Operation, StockKey};
-use stock::repository::{Redlocked, RowLock, StockRepository};
-use stock::request::{Change, Request};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, Request};
+use stock::repository::{Engine, StockRepository};
 use stock::store::{self, Access};
 use testkit::{Child, PATIENCE, RedisServer};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -51,7 +51,7 @@ pub(crate) fn urls(nodes: &[RedisServer]) -> String {
 }
 
 /// The redlock repository of the process.
-pub(crate) async fn repository(database: &str, nodes: &str) -> Redlocked {
+pub(crate) async fn repository(database: &str, nodes: &str) -> Engine {
     let store = leased_with(
         database,
         Access {
@@ -60,7 +60,7 @@ pub(crate) async fn repository(database: &str, nodes: &str) -> Redlocked {
         },
     )
     .await;
-    Redlocked::new(store, short_locks(nodes))
+    Engine::redlock(store, short_locks(nodes))
 }
 
 /// The handle of the process. It is killed when dropped.
@@ -148,11 +148,11 @@ async fn process() {
     }
     let nodes = std::env::var(NODES).unwrap();
     let repository: Arc<dyn StockRepository> = match &*nodes {
-        "" => Arc::new(RowLock::new(
+        "" => Arc::new(Engine::row_lock(
             store::open(&database.parse().unwrap()).await.unwrap(),
         )),
         nodes if std::env::var_os(LONG_SESSIONS).is_some() => {
-            Arc::new(Redlocked::new(leased(&database).await, short_locks(nodes)))
+            Arc::new(Engine::redlock(leased(&database).await, short_locks(nodes)))
         }
         nodes => Arc::new(repository(&database, nodes).await),
     };

@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use stock::cache::Settings;
-use stock::error::RepositoryError;
-use stock::operation::{Id, StockKey};
+use stock::domain::operation::{Id, StockKey};
+use stock::domain::unit_of_work::Rejection;
+use stock::repository::RepositoryError;
 use stock::repository::StockRepository;
-use stock::unit_of_work::Rejection;
 use testkit::{RedisServer, eventually};
 
 use crate::support::backends::Backend;

@@ -11,11 +11,11 @@ use std::time::Duration;
 use anyhow::Context;
 use nix::sys::signal::{Signal, raise};
 use redlock::{Redlock, RestartGuard};
-use stock::error::RepositoryError;
-use stock::operation::StockKey;
-use stock::repository::{Redlocked, RowLock, StockRepository};
+use stock::domain::operation::StockKey;
+use stock::domain::unit_of_work;
+use stock::repository::RepositoryError;
+use stock::repository::{Engine, StockRepository};
 use stock::store::{self, Access, Writers};
-use stock::unit_of_work;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 pub(crate) use self::orders::{
@@ -33,8 +33,8 @@ const WAIT: Duration = Duration::from_secs(5);
 
 /// One of the repositories.
 enum Repository {
-    Redlocked(Redlocked, Redlock),
-    RowLock(RowLock),
+    Redlocked(Engine, Redlock),
+    RowLock(Engine),
 }
 
 impl Repository {
@@ -86,7 +86,7 @@ async fn open(orders: &Orders) -> anyhow::Result<Repository> {
     };
     let store = store::open_with(&orders.database.parse()?, access).await?;
     if orders.kind == Kind::RowLock {
-        return Ok(Repository::RowLock(RowLock::new(store)));
+        return Ok(Repository::RowLock(Engine::row_lock(store)));
     }
     let builder = Redlock::builder()
         .nodes(&orders.nodes)
@@ -95,7 +95,7 @@ async fn open(orders: &Orders) -> anyhow::Result<Repository> {
         .restart_guard(RestartGuard::MaxTtl);
     let redlock = builder.owner(&orders.name).build()?;
     Ok(Repository::Redlocked(
-        Redlocked::new(store, redlock.clone()).wait(WAIT),
+        Engine::redlock(store, redlock.clone()).with_queue_timeout(WAIT),
         redlock,
     ))
 }

@@ -117,8 +117,6 @@ fn node_json(node: &NodePreflight) -> Value {
         "node": node.node,
         "votes": node.ineligible.is_none(),
         "ineligible": node.ineligible.as_ref().map(output::cause_json),
-        // Keep `barred`, the former name of `ineligible`, for scripts that still read it.
-        "barred": node.ineligible.as_ref().map(output::cause_json),
         "long_counters": node.long_counters,
         "error": node.info.as_ref().err().map(output::node_failure_json),
         "info": node.info.as_ref().ok().and_then(Option::as_ref).map(info_json),

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use anyhow::ensure;
 use futures_util::future::try_join_all;
 use sqlx::{AssertSqlSafe, Executor as _};
-use stock::request::RequestId;
+use stock::domain::request::RequestId;
 use testkit::StockServer;
 use testkit::measure::Turn;
 

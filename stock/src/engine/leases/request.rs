@@ -15,9 +15,6 @@ use crate::store::{Store, StoreError};
 /// Instances of the service start the owner name of their record leases with this prefix.
 const INSTANCE_OWNER_PREFIX: &str = "stock-instance/";
 
-/// The owner prefixes that instances of version 0.1.1 use.
-const LEGACY_OWNER_PREFIXES: [&str; 2] = ["stock-writer/", "stock-leaving"];
-
 /// How long a request waits for the lease.
 const LEASE_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -170,6 +167,5 @@ impl LeaseRequester {
 }
 
 fn is_instance_owner(owner: Option<&str>) -> bool {
-    let mut prefixes = LEGACY_OWNER_PREFIXES.iter().chain([&INSTANCE_OWNER_PREFIX]);
-    owner.is_some_and(|owner| prefixes.any(|prefix| owner.starts_with(prefix)))
+    owner.is_some_and(|owner| owner.starts_with(INSTANCE_OWNER_PREFIX))
 }

@@ -17,7 +17,6 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
-use crate::store::PageSize;
 
 const RELEASE_MARK_RENEWAL_INTERVAL: Duration = Duration::from_millis(RELEASE_MARK_TTL_MS / 4);
 
@@ -37,31 +36,6 @@ impl Resident {
         self.with_records_moved_to_database(&[key], async { Ok::<_, RepositoryError>(()) })
             .await?;
         Ok(was_resident)
-    }
-
-    /// Ends the residence of every record, before another repository takes over. Returns their
-    /// number.
-    ///
-    /// # Errors
-    ///
-    /// Returns the error of [`release`](Self::release) for the first record that fails.
-    ///
-    /// # Cancel safety
-    ///
-    /// As with [`release`](Self::release), a dropped future may leave a record closed for two
-    /// seconds.
-    pub async fn release_all(&self) -> Result<u64, RepositoryError> {
-        let (mut released, mut after) = (0, None);
-        loop {
-            let page = self.store().residents(after, PageSize::default()).await?;
-            for row in &page.items {
-                released += u64::from(self.release(row.record.key).await?);
-            }
-            after = page.next;
-            if after.is_none() {
-                return Ok(released);
-            }
-        }
     }
 
     /// Whether the record is resident in a different Redis server, or this server has lost it.

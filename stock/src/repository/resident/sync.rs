@@ -30,7 +30,7 @@ use crate::error_chain::chain;
 use crate::failpoint::planted;
 use crate::metrics::RepositoryMetrics;
 use crate::repository::error::RepositoryError;
-use crate::repository::{Redlocked, StockRepository as _};
+use crate::repository::{Engine, StockRepository as _};
 use crate::store::conflict::ConflictCause;
 
 /// The maximum number of orders that one round reads from the stream and writes.
@@ -53,7 +53,7 @@ const ORDER_WAIT_FOR_RECORD_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct WriteBackTask {
     redis: Arc<ResidentRedis>,
-    db_repository: Redlocked,
+    db_repository: Engine,
     redlock: Redlock,
     meters: RepositoryMetrics,
     /// How long orders may wait.
@@ -94,13 +94,13 @@ impl UnwrittenOrders {
 impl WriteBackTask {
     pub(super) fn new(
         redis: Arc<ResidentRedis>,
-        db_repository: Redlocked,
+        db_repository: Engine,
         redlock: Redlock,
         lag: Duration,
     ) -> Self {
         Self {
             redis,
-            db_repository: db_repository.wait(ORDER_WAIT_FOR_RECORD_TIMEOUT),
+            db_repository: db_repository.with_queue_timeout(ORDER_WAIT_FOR_RECORD_TIMEOUT),
             redlock,
             meters: RepositoryMetrics::new("resident"),
             lag,

@@ -77,12 +77,6 @@ pub struct MySqlUrl {
     may_have_pasted_secret: bool,
 }
 
-// Declare the URL unwind-safe, because released programs may pass it through `catch_unwind`. The
-// compiler cannot derive that, because the driver's options cache a TLS connector. That cache is
-// set only once, so a panic cannot leave it half written.
-impl std::panic::UnwindSafe for MySqlUrl {}
-impl std::panic::RefUnwindSafe for MySqlUrl {}
-
 impl DatabaseUrl {
     /// Returns the same URL with this password. SQLite files have none.
     #[must_use]

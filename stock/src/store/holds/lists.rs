@@ -49,44 +49,26 @@ const SELECT_DUE_HOLDS: Sql = select_holds!(
         ORDER BY h.expires_at, id LIMIT ?4"
 );
 
-/// This has to read all due holds in order to sort them by id.
-const SELECT_DUE_HOLDS_BY_ID: Sql = select_holds!(
-    "FROM stock_holds AS h FORCE INDEX (stock_holds_expiry)
-        WHERE h.expires_at <= UTC_TIMESTAMP(6) AND id > ? ORDER BY id LIMIT ?",
-    "FROM stock_holds AS h INDEXED BY stock_holds_expiry
-        WHERE h.expires_at <= strftime('%Y-%m-%d %H:%M:%f', 'now') AND id > ? ORDER BY id LIMIT ?"
-);
-
 /// The position of a hold in the order of expiry.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct DueCursor {
+pub struct DueCursor {
     micros: u64,
     id: u64,
 }
 
 /// A page of due holds.
 #[derive(Debug)]
-pub(crate) struct DueHolds {
-    pub(crate) items: Vec<Hold>,
+pub struct DueHolds {
+    /// The holds.
+    pub items: Vec<Hold>,
     /// The cursor of the next page. `None` on the last page.
-    pub(crate) next: Option<DueCursor>,
+    pub next: Option<DueCursor>,
 }
 
 impl Store {
-    /// Returns a page of an order's holds, newest first, including closed ones. The cursor is the
-    /// id of the last hold.
-    pub async fn holds(
-        &self,
-        order_id: &OrderId,
-        before: Option<u64>,
-        size: PageSize,
-    ) -> Result<Page<Hold>, StoreError> {
-        self.order_holds_in_warehouse(order_id, None, before, size)
-            .await
-    }
-
-    /// Like [`holds`](Self::holds), but limited to one warehouse if `warehouse_id` is set.
-    pub(crate) async fn order_holds_in_warehouse(
+    /// Returns a page of an order's holds, newest first, including closed ones. They are limited to
+    /// one warehouse if `warehouse_id` is set. The cursor is the id of the last hold.
+    pub async fn order_holds(
         &self,
         order_id: &OrderId,
         warehouse_id: Option<Id>,
@@ -122,23 +104,9 @@ impl Store {
         .await
     }
 
-    /// Returns a page of the holds that have expired according to the database's clock, ordered by
-    /// id. The cursor is the id of the last hold.
-    pub async fn expired_holds(
-        &self,
-        after: Option<u64>,
-        size: PageSize,
-    ) -> Result<Page<Hold>, StoreError> {
-        let statement = Statement::new(&SELECT_DUE_HOLDS_BY_ID, [after.unwrap_or(0).into()]);
-        self.query_page(statement, size, parse_hold, |hold| {
-            hold.id.unwrap_or_default()
-        })
-        .await
-    }
-
     /// Returns a page of the holds that have expired according to the database's clock, earliest
     /// first.
-    pub(crate) async fn due_holds(
+    pub async fn due_holds(
         &self,
         after: Option<DueCursor>,
         size: PageSize,

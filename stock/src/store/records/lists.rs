@@ -104,26 +104,10 @@ pub(crate) struct RecordSearch<'a> {
     /// `None` for all warehouses. [`Filter::Variants`] has its own.
     pub(crate) warehouse_id: Option<Id>,
     /// Once this deadline has passed, the page is returned even if it is not full.
-    pub(crate) until: Option<Instant>,
+    pub(crate) until: Instant,
 }
 
 impl Store {
-    /// Returns a page of records, ordered by id. The cursor is the last id that was scanned.
-    pub async fn list(
-        &self,
-        filter: &Filter,
-        after: Option<u64>,
-        size: PageSize,
-    ) -> Result<Page<StockRecord>, StoreError> {
-        let search = RecordSearch {
-            filter,
-            warehouse_id: None,
-            until: None,
-        };
-        let page = self.search(&search, after, size).await?;
-        Ok(page.map(|found| found.item))
-    }
-
     /// Returns a page of records with their SKUs. The cursor is the last id that was scanned.
     pub(crate) async fn search(
         &self,
@@ -167,7 +151,7 @@ impl Store {
                 Row::row_id,
             );
             let next = next.await?.pop().map(|id| id - 1);
-            let is_late = search.until.is_some_and(|until| Instant::now() >= until);
+            let is_late = Instant::now() >= search.until;
             match next {
                 Some(next) if !is_late => after = next,
                 next => return Ok(Page { items: found, next }),

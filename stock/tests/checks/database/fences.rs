@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use macro_rules_attribute::apply;
-use stock::operation::{Operation, StockKey};
-use stock::record::RowWrite;
-use stock::request::{Change, RequestId};
-use stock::unit_of_work::Changed;
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::record::RowWrite;
+use stock::domain::request::{Change, RequestId};
+use stock::domain::unit_of_work::Changed;
 
 use super::on_every_database;
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use futures_util::future::join_all;
 use macro_rules_attribute::apply;
-use stock::operation::Operation;
-use stock::request::{Change, OrderId, Request};
+use stock::domain::operation::Operation;
+use stock::domain::request::{Change, OrderId, Request};
 use stock::store::PageSize;
 use stock::{Error, Inventory, NewRecord, RecordName, Selection};
 

@@ -12,8 +12,8 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
+use stock::domain::operation::StockKey;
 use stock::expiry::HoldExpiry;
-use stock::operation::StockKey;
 use testkit::eventually;
 
 use self::model::{Key, Line, Model, WAREHOUSES, product_of};

@@ -5,8 +5,8 @@ use std::time::{Duration, SystemTime};
 
 use macro_rules_attribute::apply;
 use serde_json::{Value, json};
+use stock::domain::order::{OrderRequest, Verb};
 use stock::expiry::HoldExpiry;
-use stock::order::{OrderRequest, Verb};
 use stock::store::PageSize;
 use stock::{ErrorKind, Inventory, Line, NewRecord, RecordName};
 use testkit::eventually;

@@ -5,12 +5,12 @@ use std::cell::Cell;
 use std::time::{Duration, SystemTime};
 
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
-use stock::error::RepositoryError;
-use stock::operation::StockKey;
-use stock::order::{OrderLine, OrderRequest, Verb};
-use stock::request::OrderId;
+use stock::domain::operation::StockKey;
+use stock::domain::order::{OrderLine, OrderRequest, Verb};
+use stock::domain::request::OrderId;
+use stock::domain::unit_of_work::Answer;
+use stock::repository::RepositoryError;
 use stock::store::PageSize;
-use stock::unit_of_work::Answer;
 use testkit::eventually;
 
 use super::on_every_database;

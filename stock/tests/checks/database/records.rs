@@ -1,9 +1,9 @@
 //! Records in large requests and in lists, and records that Redis has.
 
 use macro_rules_attribute::apply;
-use stock::operation::{Id, MAX_INTEGER, Operation, StockKey};
+use stock::domain::operation::{Id, MAX_INTEGER, Operation, StockKey};
+use stock::domain::request::{Change, Request, RequestId};
 use stock::repository::StockRepository;
-use stock::request::{Change, Request, RequestId};
 use stock::store::{Creation, PageSize};
 
 use super::on_every_database;
@@ -103,7 +103,7 @@ async fn the_row_lock_repository_rejects_changes_to_records_resident_in_redis(ba
 /// Records by variant, by product, and by variants in a warehouse, page by page.
 #[apply(on_every_database)]
 async fn records_are_listed_page_by_page(backend: &Backend) {
-    use stock::store::Filter;
+    use stock::{Inventory, Selection};
 
     let (repository, product) = (backend.row_lock(), Id::new(5).unwrap());
     let mut made = Vec::new();
@@ -116,33 +116,26 @@ async fn records_are_listed_page_by_page(backend: &Backend) {
         let (Creation::Created(record) | Creation::Existing(record)) = creation;
         made.push(record);
     }
-    let variants = [3, 2, 9, 2].map(|id| Id::new(id).unwrap()).to_vec();
-    for (filter, expected) in [
-        (Filter::Variant(Id::new(1).unwrap()), vec![made[0], made[1]]),
-        (Filter::Product(product), made.clone()),
-        (
-            Filter::Variants {
-                variant_ids: variants,
-                warehouse_id: Id::new(0).unwrap(),
-            },
-            vec![made[2], made[3]],
-        ),
-        (Filter::Product(Id::new(6).unwrap()), vec![]),
+    let inventory = Inventory::builder(&backend.url).open().await.unwrap();
+    for (selection, expected) in [
+        (Selection::variant(1), vec![made[0], made[1]]),
+        (Selection::product(5), made.clone()),
+        (Selection::variants([3, 2, 9, 2]), vec![made[2], made[3]]),
+        (Selection::product(6), vec![]),
     ] {
         let (mut found, mut after) = (Vec::new(), None);
         loop {
-            let page = repository
-                .store()
-                .list(&filter, after, PageSize::clamped(1))
+            let page = inventory
+                .list(&selection, after, PageSize::clamped(1))
                 .await
                 .unwrap();
-            found.extend(page.items);
+            found.extend(page.items.iter().map(|record| record.item));
             after = page.next;
             if after.is_none() {
                 break;
             }
         }
-        assert_eq!(found, expected, "{filter:?}");
+        assert_eq!(found, expected, "{selection:?}");
     }
     let keys: Vec<_> = made.iter().map(|record| record.key).collect();
     let rows = backend.store.read_many(&keys).await.unwrap();

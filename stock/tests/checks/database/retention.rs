@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use macro_rules_attribute::apply;
-use stock::operation::{Operation, StockKey};
-use stock::request::{Change, OrderId, Request, RequestId};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, OrderId, Request, RequestId};
+use stock::domain::unit_of_work::UnitOfWork;
 use stock::store::{self, PageSize};
-use stock::unit_of_work::UnitOfWork;
 
 use super::on_every_database;
 use crate::support::backends::Backend;
@@ -62,7 +62,7 @@ async fn pruning_removes_closed_holds_and_keeps_open_ones(backend: &Backend) {
     let left = async |order| {
         repository
             .store()
-            .holds(order, None, PageSize::default())
+            .order_holds(order, None, None, PageSize::default())
             .await
             .unwrap()
             .items

@@ -5,7 +5,7 @@ use std::path::Path;
 use macro_rules_attribute::apply;
 use sha2::{Digest as _, Sha384};
 use sqlx::migrate::{Migration, Migrator};
-use stock::repository::{RowLock, StockRepository};
+use stock::repository::{Engine, StockRepository};
 use stock::store::{self, StoreError};
 
 use super::on_every_database;
@@ -29,7 +29,7 @@ async fn older_instances_work_on_a_newer_schema(backend: &Backend) {
     backend.run_sql(&migration(9_998, "colours")).await;
     assert!(backend.store.check_schema().await.unwrap(), "it is newer");
     let started = migrated(&backend.url).await;
-    let repository = RowLock::new(started);
+    let repository = Engine::row_lock(started);
     let key = records::make(&repository, 10).await;
     repository.change(lock(key, 1)).await.unwrap();
 

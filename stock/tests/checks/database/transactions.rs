@@ -1,12 +1,12 @@
 //! Transactions write all or nothing, and never on the basis of an old read.
 
 use macro_rules_attribute::apply;
-use stock::operation::Operation;
-use stock::record::{RowWrite, StockRow};
-use stock::repository::RowLock;
-use stock::request::{Change, OrderId, Request, RequestId};
+use stock::domain::operation::Operation;
+use stock::domain::record::{RowWrite, StockRow};
+use stock::domain::request::{Change, OrderId, Request, RequestId};
+use stock::domain::unit_of_work::UnitOfWork;
+use stock::repository::Engine;
 use stock::store::StoreError;
-use stock::unit_of_work::UnitOfWork;
 
 use super::on_every_database;
 use crate::support::backends::Backend;
@@ -45,7 +45,7 @@ async fn a_row_write_with_a_stale_version_or_fencing_token_is_a_conflict(backend
 /// writer came first, there is a conflict.
 #[apply(on_every_database)]
 async fn a_combined_write_stores_odd_ids_verbatim_and_fails_whole_on_a_conflict(backend: &Backend) {
-    let repository = RowLock::new(backend.store.clone());
+    let repository = Engine::row_lock(backend.store.clone());
     let key = make(&repository, 100).await;
     let row = backend
         .store

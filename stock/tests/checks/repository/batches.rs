@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use macro_rules_attribute::apply;
-use stock::error::RepositoryError;
-use stock::operation::{Operation, StockKey};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, MAX_CHANGES, Request, RequestId};
+use stock::repository::RepositoryError;
 use stock::repository::StockRepository;
-use stock::request::{Change, MAX_CHANGES, Request, RequestId};
 use stock::store::PageSize;
 
 use super::{Subject, TIME_LIMIT, on_concurrent_repositories, on_every_repository};
@@ -72,7 +72,7 @@ async fn a_batch_of_changes_is_applied_in_order_or_not_at_all(subject: &Subject)
     );
     let holds = repository
         .store()
-        .holds(&order, None, PageSize::default())
+        .order_holds(&order, None, None, PageSize::default())
         .await
         .expect("listed");
     let units: Vec<_> = holds

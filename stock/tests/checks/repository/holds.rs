@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use macro_rules_attribute::apply;
-use stock::hold::{Held, Hold, HoldState};
-use stock::operation::Operation;
+use stock::domain::hold::{Held, Hold, HoldState};
+use stock::domain::operation::Operation;
+use stock::domain::request::{Change, OrderId};
 use stock::repository::StockRepository;
-use stock::request::{Change, OrderId};
 use stock::store::{PageSize, Store};
 use testkit::eventually;
 
@@ -283,12 +283,12 @@ async fn the_holds_of_an_order_are_listed_in_pages_newest_first(subject: &Subjec
     }
     let first = repository
         .store()
-        .holds(&order, None, size)
+        .order_holds(&order, None, None, size)
         .await
         .expect("listed");
     let second = repository
         .store()
-        .holds(&order, first.next, size)
+        .order_holds(&order, None, first.next, size)
         .await
         .expect("listed");
     let found: Vec<_> = first
@@ -303,7 +303,7 @@ async fn the_holds_of_an_order_are_listed_in_pages_newest_first(subject: &Subjec
 async fn hold_of(repository: &dyn StockRepository, order: &OrderId) -> Hold {
     let holds = repository
         .store()
-        .holds(order, None, PageSize::default())
+        .order_holds(order, None, None, PageSize::default())
         .await
         .expect("listed");
     holds.items.into_iter().next().expect("a hold")
@@ -314,7 +314,7 @@ async fn expired(store: &Store, orders: &[&OrderId]) -> Vec<Hold> {
     let (mut found, mut after) = (Vec::new(), None);
     loop {
         let page = store
-            .expired_holds(after, PageSize::clamped(2))
+            .due_holds(after, PageSize::clamped(2))
             .await
             .expect("listed");
         found.extend(

@@ -6,14 +6,14 @@ mod retries;
 use std::sync::{Arc, Mutex};
 
 use macro_rules_attribute::apply;
-use stock::error::RepositoryError;
-use stock::hold::{Held, Hold};
-use stock::operation::{Operation, StockKey};
-use stock::order::{OrderRequest, Verb};
-use stock::repository::{BoxFuture, StockRepository};
-use stock::request::{Change, OrderId, Request};
+use stock::domain::hold::{Held, Hold};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::order::{OrderRequest, Verb};
+use stock::domain::request::{Change, OrderId};
+use stock::domain::unit_of_work::Answer;
+use stock::repository::RepositoryError;
+use stock::repository::{BoxFuture, Job, JobResult, StockRepository};
 use stock::store::{PageSize, Store};
-use stock::unit_of_work::Answer;
 
 use super::{Subject, on_every_repository};
 use crate::support::records::{
@@ -51,7 +51,9 @@ impl<'a> Order<'a> {
 
     async fn hold(&self, key: StockKey) -> Hold {
         let store = self.repository.store();
-        let holds = store.holds(&self.id, None, PageSize::default()).await;
+        let holds = store
+            .order_holds(&self.id, None, None, PageSize::default())
+            .await;
         let mut holds = holds.expect("listed").items.into_iter();
         holds.find(|hold| hold.key == key).expect("a hold")
     }
@@ -233,13 +235,13 @@ impl StockRepository for Overtaken {
         self.repository.store()
     }
 
-    fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
+    fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
         let change = self.by.lock().expect("not poisoned").take();
         Box::pin(async move {
             if let Some(change) = change {
                 self.repository.change(change).await?;
             }
-            self.repository.apply(request).await
+            self.repository.run(job).await
         })
     }
 }

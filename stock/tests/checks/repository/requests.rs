@@ -1,10 +1,10 @@
 //! Repeated requests.
 
 use macro_rules_attribute::apply;
-use stock::operation::{Operation, StockKey};
-use stock::request::{Change, OrderId, Request, RequestId};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, OrderId, Request, RequestId};
+use stock::domain::unit_of_work::Answer;
 use stock::store::PageSize;
-use stock::unit_of_work::Answer;
 
 use super::{Subject, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{fresh_key, fresh_order, make, quantity, reconciled_audit, seconds};

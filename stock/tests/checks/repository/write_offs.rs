@@ -1,9 +1,9 @@
 //! Removals, units that must stay, reasons and references.
 
 use macro_rules_attribute::apply;
-use stock::note::{Reason, Reference};
-use stock::operation::Operation;
-use stock::request::{Change, Request};
+use stock::domain::note::{Reason, Reference};
+use stock::domain::operation::Operation;
+use stock::domain::request::{Change, Request};
 use stock::store::PageSize;
 
 use super::{Subject, on_every_repository};

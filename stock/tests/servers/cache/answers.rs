@@ -1,9 +1,9 @@
 //! A seller cannot reach Redis, so a reader has an old record. What each of them answers then.
 
 use stock::cache::Settings;
-use stock::operation::{Id, Operation, StockKey};
-use stock::repository::{Level, RowLock, StockRepository};
-use stock::request::{Change, Request};
+use stock::domain::operation::{Id, Operation, StockKey};
+use stock::domain::request::{Change, Request};
+use stock::repository::{Engine, Level, StockRepository};
 use testkit::{Mode, PATIENCE, Proxy, RedisServer, eventually};
 
 use crate::support::backends::Backend;
@@ -98,7 +98,7 @@ async fn a_cached_read_is_never_older_than_an_earlier_list_log_or_feed_response(
     let running = running.await;
     let (client, cache) = (&running.client, running.instance.cache().unwrap());
     assert!(cache.connected(PATIENCE).await);
-    let silent = RowLock::new(running.instance.store().clone());
+    let silent = Engine::row_lock(running.instance.store().clone());
     for variant in 1..=4 {
         client.make(variant, 1).await;
         assert!(cache.flush(PATIENCE).await);

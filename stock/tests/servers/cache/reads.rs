@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use metrics_exporter_prometheus::PrometheusBuilder;
 use stock::cache::Warmed;
-use stock::operation::{Id, Operation};
+use stock::domain::operation::{Id, Operation};
+use stock::domain::request::{Change, Request, RequestId};
 use stock::repository::{Level, StockRepository};
-use stock::request::{Change, Request, RequestId};
 use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::Backend;

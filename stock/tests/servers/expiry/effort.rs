@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use stock::domain::operation::StockKey;
+use stock::domain::request::Request;
 use stock::expiry::{ExpiryReport, HoldExpiry};
-use stock::operation::StockKey;
-use stock::repository::RowLock;
-use stock::request::Request;
+use stock::repository::Engine;
 use stock::store::Access;
 use testkit::eventually;
 
@@ -74,7 +74,7 @@ async fn hold_expiry_blocked_by_locked_rows_leaves_connections_free_for_orders()
     stopped.lock_rows(&keys[1..]).await.unwrap();
 
     let store = leased_with(&backend.url, access).await;
-    let expiry = HoldExpiry::new(Arc::new(RowLock::new(store)));
+    let expiry = HoldExpiry::new(Arc::new(Engine::row_lock(store)));
     let pass = tokio::spawn(async move { expiry.pass().await });
     let waiting = "SELECT id FROM information_schema.processlist \
         WHERE db = DATABASE() AND id <> CONNECTION_ID() AND info LIKE '%FOR UPDATE%'";

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use stock::operation::{Operation, Quantity, StockKey};
-use stock::request::Change;
+use stock::domain::operation::{Operation, Quantity, StockKey};
+use stock::domain::request::Change;
 use stock::settings::RepositoryKind;
 use testkit::{Mode, PATIENCE, SqlServer};
 

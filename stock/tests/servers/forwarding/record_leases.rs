@@ -84,21 +84,19 @@ async fn an_instance_does_not_wait_for_a_record_lease_held_by_another_instance()
         }
     };
     drop(buyer);
-    for owner in [&present, "stock-writer/of-an-older-version"] {
-        // The guard renews the lease, so a request that waited for the lease would fail.
-        let _kept = program
-            .lock(LEASE)
-            .owner(owner)
-            .wait(PATIENCE)
+    // The guard renews the lease, so a request that waited for the lease would fail.
+    let _kept = program
+        .lock(LEASE)
+        .owner(present)
+        .wait(PATIENCE)
+        .await
+        .unwrap();
+    for instance in &instances {
+        instance
+            .client
+            .change(1, "lock", json!({"quantity": 1}))
             .await
-            .unwrap();
-        for instance in &instances {
-            instance
-                .client
-                .change(1, "lock", json!({"quantity": 1}))
-                .await
-                .ok();
-        }
+            .ok();
     }
 }
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
-use stock::operation::StockKey;
-use stock::repository::{Redlocked, RowLock, StockRepository};
-use stock::request::RequestId;
+use stock::domain::operation::StockKey;
+use stock::domain::request::RequestId;
+use stock::repository::{Engine, StockRepository};
 use tokio::task::JoinSet;
 
 use crate::support::backends::{Backend, leased, locks_on, sim_nodes};
@@ -59,11 +59,11 @@ pub(crate) async fn instances_sell_out(backend: &Backend, beside_row_lock: bool)
     let mut instances: Vec<Arc<dyn StockRepository>> = Vec::new();
     for _ in 0..2 {
         instances.push(Arc::new(
-            Redlocked::new(leased(&backend.url).await, locks_on(&nodes)).wait(WAIT),
+            Engine::redlock(leased(&backend.url).await, locks_on(&nodes)).with_queue_timeout(WAIT),
         ));
     }
     if beside_row_lock {
-        instances.push(Arc::new(RowLock::new(backend.store.clone())));
+        instances.push(Arc::new(Engine::row_lock(backend.store.clone())));
     }
     let (sold, mut buyers) = (Arc::new(Mutex::new(Vec::new())), JoinSet::new());
     let mut seeds = testkit::seeded_rng();

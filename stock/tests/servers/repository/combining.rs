@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use stock::error::RepositoryError;
-use stock::operation::{Operation, StockKey};
-use stock::repository::{Redlocked, RowLock, StockRepository};
-use stock::request::{Change, Request};
-use stock::unit_of_work::Rejection;
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, Request};
+use stock::domain::unit_of_work::Rejection;
+use stock::repository::RepositoryError;
+use stock::repository::{Engine, StockRepository};
 
 use crate::support::backends::{Backend, leased, locks_on, migrated, sim_locks, sim_nodes};
 use crate::support::figures::figure;
@@ -21,7 +21,7 @@ async fn concurrent_requests_are_combined_into_few_transactions() {
     own_process!();
     stock::metrics::install();
     let backend = Backend::mariadb().await;
-    let repository = Redlocked::new(backend.leased.clone(), sim_locks());
+    let repository = Engine::redlock(backend.leased.clone(), sim_locks());
     let key = records::make(&repository, 1_000_000).await;
     let mut clients = tokio::task::JoinSet::new();
     for _ in 0..CLIENTS {
@@ -73,9 +73,9 @@ pub(crate) async fn instances_of_both_kinds_come_and_go(backend: &Backend) {
                 } else {
                     leased(&url).await
                 };
-                let redlocked = Redlocked::new(store.clone(), locks_on(&nodes));
+                let redlocked = Engine::redlock(store.clone(), locks_on(&nodes));
                 let repository: Arc<dyn StockRepository> = if is_row_lock {
-                    Arc::new(RowLock::new(store.clone()))
+                    Arc::new(Engine::row_lock(store.clone()))
                 } else {
                     Arc::new(redlocked.clone())
                 };
@@ -205,8 +205,8 @@ async fn a_request_is_not_starved_by_transactions_that_lock_its_row_and_roll_bac
     own_process!();
     stock::metrics::install();
     let backend = Backend::mariadb().await;
-    let repository =
-        Redlocked::new(backend.leased.clone(), sim_locks()).wait(Duration::from_secs(10));
+    let repository = Engine::redlock(backend.leased.clone(), sim_locks())
+        .with_queue_timeout(Duration::from_secs(10));
     let key = records::make(&repository, 10).await;
     let mut slow = backend.store.begin().await.unwrap();
     slow.lock_rows(&[key]).await.unwrap();

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rand::RngExt as _;
-use stock::operation::{Operation, StockKey};
-use stock::repository::{Redlocked, RowLock, StockRepository};
-use stock::request::{Change, Request, RequestId};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, Request, RequestId};
+use stock::repository::{Engine, StockRepository};
 use stock::store::{self, Access, Store, Writers};
 
 use crate::support::backends::{Backend, sim_locks};
@@ -33,7 +33,7 @@ async fn lock_for_a_while(
                 assert!(!answer.replayed, "it was asked for once");
                 locked += 1;
             }
-            Err(stock::error::RepositoryError::OutcomeUnknown { request_id, .. }) => {
+            Err(stock::repository::RepositoryError::OutcomeUnknown { request_id, .. }) => {
                 unknown.push(request_id);
             }
             // After these errors, nothing has changed.
@@ -94,13 +94,13 @@ async fn answers_hold(writers: Writers, over: impl Fn(Arc<Store>) -> Arc<dyn Sto
 
 #[tokio::test(flavor = "multi_thread")]
 async fn row_lock_responses_match_the_database_despite_connection_resets() {
-    answers_hold(Writers::Queue, |store| Arc::new(RowLock::new(store))).await;
+    answers_hold(Writers::Queue, |store| Arc::new(Engine::row_lock(store))).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn redlock_responses_match_the_database_despite_connection_resets() {
     answers_hold(Writers::HoldLeases, |store| {
-        Arc::new(Redlocked::new(store, sim_locks()))
+        Arc::new(Engine::redlock(store, sim_locks()))
     })
     .await;
 }

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard};
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
-use stock::operation::Operation;
-use stock::repository::{Redlocked, StockRepository};
-use stock::request::{Change, Request};
+use stock::domain::operation::Operation;
+use stock::domain::request::{Change, Request};
+use stock::repository::{Engine, StockRepository};
 use testkit::{PATIENCE, RedisServer, Restart, eventually};
 
 use crate::support::backends::{Backend, lock_builder, locks};
@@ -18,7 +18,7 @@ use crate::support::records;
 async fn changes_continue_without_a_quorum_and_take_leases_again_when_it_returns() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
     let nodes = nodes.unwrap();
-    let repository = Redlocked::new(backend.leased.clone(), locks(&nodes));
+    let repository = Engine::redlock(backend.leased.clone(), locks(&nodes));
     let key = records::make(&repository, 1_000_000).await;
     let has_lease = async || {
         let request = Request::one(records::lock(key, 1));
@@ -50,7 +50,7 @@ async fn a_change_whose_lease_expired_before_commit_is_logged_without_a_fencing_
         .restart_guard(RestartGuard::Off)
         .build()
         .unwrap();
-    let repository = Redlocked::new(backend.leased.clone(), short).wait(PATIENCE);
+    let repository = Engine::redlock(backend.leased.clone(), short).with_queue_timeout(PATIENCE);
     let key = records::make(&repository, 10).await;
     let lock = Change::new(key, Operation::Lock, records::quantity(1));
     let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use stock::operation::{Operation, StockKey};
-use stock::repository::{Redlocked, RowLock, StockRepository};
-use stock::request::{Change, Request, RequestId};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, Request, RequestId};
+use stock::domain::unit_of_work::Answer;
+use stock::repository::{Engine, StockRepository};
 use stock::store;
-use stock::unit_of_work::Answer;
 use testkit::{Mode, Proxy, eventually};
 
 use crate::support::backends::{Backend, leased, sim_locks};
@@ -34,10 +34,10 @@ impl Apart {
         let (proxy, url) = backend.proxy().await;
         let proxy = Arc::new(proxy);
         let repository: Arc<dyn StockRepository> = match moment {
-            ROW_LOCK => Arc::new(RowLock::new(
+            ROW_LOCK => Arc::new(Engine::row_lock(
                 store::open(&url.parse().unwrap()).await.unwrap(),
             )),
-            _ => Arc::new(Redlocked::new(leased(&url).await, sim_locks())),
+            _ => Arc::new(Engine::redlock(leased(&url).await, sim_locks())),
         };
         Self {
             backend,

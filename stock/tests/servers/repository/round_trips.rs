@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use stock::order::{OrderLine, OrderRequest, Verb};
-use stock::repository::{Redlocked, StockRepository as _};
+use stock::domain::order::{OrderLine, OrderRequest, Verb};
+use stock::repository::{Engine, StockRepository as _};
 use stock::{Inventory, Line, NewRecord, RecordName};
 use testkit::{Delivery, Direction, Mode, Proxy};
 
@@ -54,7 +54,7 @@ async fn an_order_and_a_payment_with_lines_take_three_round_trips_each() {
     let keys = make_many(backend.row_lock().as_ref(), 2, 10).await;
     let count = Arc::new(AtomicU32::new(0));
     let (_proxy, url) = counting_proxy(&backend, count.clone()).await;
-    let repository = Redlocked::new(leased(&url).await, sim_locks());
+    let repository = Engine::redlock(leased(&url).await, sim_locks());
     let order_id = fresh_order();
     let round_trips = async |verb: Verb| {
         count.store(0, Ordering::SeqCst);

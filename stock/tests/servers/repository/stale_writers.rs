@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stock::log::Discrepancy;
+use stock::domain::log::Discrepancy;
 use stock::store;
 use testkit::RedisServer;
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use stock::operation::StockKey;
-use stock::repository::{Redlocked, StockRepository};
-use stock::request::Request;
+use stock::domain::operation::StockKey;
+use stock::domain::request::Request;
+use stock::repository::{Engine, StockRepository};
 use stock::store::Access;
 use testkit::{Mode, PATIENCE, eventually};
 use tokio::task::JoinSet;
@@ -30,7 +30,7 @@ pub(crate) struct Rush {
 }
 
 impl Rush {
-    pub(crate) fn on(repository: &Redlocked, keys: &[StockKey]) -> Self {
+    pub(crate) fn on(repository: &Engine, keys: &[StockKey]) -> Self {
         let (slowest, over) = (
             Arc::new(AtomicU64::new(0)),
             Arc::new(AtomicBool::new(false)),
@@ -69,7 +69,7 @@ impl Rush {
     }
 }
 
-pub(crate) async fn make(repository: &Redlocked, records: usize) -> Vec<StockKey> {
+pub(crate) async fn make(repository: &Engine, records: usize) -> Vec<StockKey> {
     let mut keys = Vec::new();
     for _ in 0..records {
         keys.push(records::make(repository, 1_000_000).await);
@@ -85,7 +85,7 @@ async fn attempts_on_a_stuck_row_of_a_distant_database_leave_time_for_other_requ
     let backend = Backend::mariadb().await;
     let (proxy, url) = backend.proxy().await;
     let store = leased(&url).await;
-    let repository = Redlocked::new(store, sim_locks()).wait(PATIENCE);
+    let repository = Engine::redlock(store, sim_locks()).with_queue_timeout(PATIENCE);
     let keys = make(&repository, 3).await;
     proxy.set(Mode::Delay(Duration::from_millis(10)));
     let mut holder = backend.store.begin().await.unwrap();
@@ -117,7 +117,7 @@ async fn a_stuck_row_does_not_occupy_the_only_write_connection() {
         },
     )
     .await;
-    let repository = Redlocked::new(store, sim_locks()).wait(2 * PATIENCE);
+    let repository = Engine::redlock(store, sim_locks()).with_queue_timeout(2 * PATIENCE);
     let keys = make(&repository, 2).await;
     let mut holder = backend.store.begin().await.unwrap();
     holder.lock_rows(&keys[..1]).await.unwrap();

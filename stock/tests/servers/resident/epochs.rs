@@ -237,7 +237,7 @@ async fn after_a_write_back_logs_and_holds_show_other_instances_resident_orders(
         assert_eq!(newest.entry.version, number);
         let hold = asker
             .store()
-            .holds(&order, None, PageSize::default())
+            .order_holds(&order, None, None, PageSize::default())
             .await
             .unwrap()
             .items

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard};
 use serde_json::json;
-use stock::operation::StockKey;
+use stock::domain::operation::StockKey;
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
 use testkit::{RedisServer, Reply, eventually};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use redlock::{Redlock, SimNode};
-use stock::operation::StockKey;
+use stock::domain::operation::StockKey;
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
 use stock::store::PageSize;

@@ -3,9 +3,9 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use stock::operation::{Operation, StockKey};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, OrderId, Request};
 use stock::repository::{Resident, StockRepository};
-use stock::request::{Change, OrderId, Request};
 use testkit::{Mode, PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, leased, sim_locks};

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use stock::error::RepositoryError;
-use stock::operation::Operation;
+use stock::domain::operation::Operation;
+use stock::domain::request::{Change, Request, RequestId};
+use stock::repository::RepositoryError;
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
-use stock::request::{Change, Request, RequestId};
 use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
@@ -44,7 +44,7 @@ async fn other_repositories_reject_changes_to_a_resident_record_until_its_releas
             (4, 7),
             "the version is the one that was written last"
         );
-        assert_eq!(resident.release_all().await.unwrap(), 1);
+        assert!(resident.release(key).await.unwrap());
         let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
         assert_eq!(
             (audit.record.version, audit.record.levels),

@@ -1,9 +1,9 @@
 //! Two requests with one id, of which Redis or the database knows only one.
 
 use serde_json::json;
-use stock::operation::{Operation, StockKey};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, Request, RequestId};
 use stock::repository::{Resident, StockRepository};
-use stock::request::{Change, Request, RequestId};
 use testkit::{PATIENCE, RedisServer, Reply};
 
 use crate::support::backends::{Backend, locks_on, sim_nodes};
@@ -110,7 +110,7 @@ async fn exactly_one_of_several_concurrent_requests_with_one_id_is_applied() {
         )
         .into();
         let is_conflict =
-            |error: &&_| stock::error::RepositoryError::code(error) == "request_conflict";
+            |error: &&_| stock::repository::RepositoryError::code(error) == "request_conflict";
         let errors = outcomes.iter().filter_map(|outcome| outcome.as_ref().err());
         assert_eq!(errors.filter(is_conflict).count(), 3, "{outcomes:?}");
         assert!(outcomes.iter().any(Result::is_ok), "{outcomes:?}");

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
-use stock::error::RepositoryError;
-use stock::hold::Hold;
-use stock::operation::{MAX_INTEGER, Operation, StockKey};
-use stock::record::StockRecord;
-use stock::repository::{Resident, RowLock, StockRepository};
-use stock::request::{Change, OrderId, Request};
+use stock::domain::hold::Hold;
+use stock::domain::operation::{MAX_INTEGER, Operation, StockKey};
+use stock::domain::record::StockRecord;
+use stock::domain::request::{Change, OrderId, Request};
+use stock::domain::unit_of_work::Rejection;
+use stock::repository::RepositoryError;
+use stock::repository::{Engine, Resident, StockRepository};
 use stock::store::PageSize;
-use stock::unit_of_work::Rejection;
 use testkit::RedisServer;
 
 use crate::support::backends::{Backend, sim_locks};
@@ -127,7 +127,7 @@ impl Side<'_> {
     async fn held(&self, order: &OrderId) -> Vec<Hold> {
         self.repository
             .store()
-            .holds(order, None, PageSize::default())
+            .order_holds(order, None, None, PageSize::default())
             .await
             .unwrap()
             .items
@@ -161,7 +161,7 @@ fn resident_and_row_lock_repositories_respond_alike_to_random_requests() {
         let (one, other) = (Backend::sqlite().await, Backend::sqlite().await);
         let redis = RedisServer::start().await.unwrap();
         let resident = open(&one, &redis, &sim_locks()).await;
-        let rows = RowLock::new(other.store.clone());
+        let rows = Engine::row_lock(other.store.clone());
         (one, other, redis, resident, rows)
     });
     let config = Config {
@@ -179,7 +179,7 @@ fn resident_and_row_lock_repositories_respond_alike_to_random_requests() {
     drop((redis, backend, resident_backend));
 }
 
-async fn same_answers(resident: &Arc<Resident>, rows: &RowLock, all: &[Asked]) {
+async fn same_answers(resident: &Arc<Resident>, rows: &Engine, all: &[Asked]) {
     let orders: Vec<_> = (0..3).map(|_| records::fresh_order()).collect();
     let (mut keys, mut others) = (Vec::new(), Vec::new());
     for _ in 0..2 {

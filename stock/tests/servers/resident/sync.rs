@@ -1,9 +1,9 @@
 //! The sync task, and differences between Redis and the database.
 
-use stock::operation::Operation;
+use stock::domain::operation::Operation;
+use stock::domain::request::{Change, Request, RequestId};
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
-use stock::request::{Change, Request, RequestId};
 use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};

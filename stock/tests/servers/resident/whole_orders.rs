@@ -1,10 +1,10 @@
 //! Which requests for orders Redis takes, which wait for it, and which end the residence.
 
-use stock::note::{Reason, Reference};
-use stock::operation::{Operation, StockKey};
-use stock::order::{OrderLine, OrderRequest, Verb};
+use stock::domain::note::{Reason, Reference};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::order::{OrderLine, OrderRequest, Verb};
+use stock::domain::request::Change;
 use stock::repository::StockRepository;
-use stock::request::Change;
 use testkit::RedisServer;
 
 use crate::support::backends::Backend;

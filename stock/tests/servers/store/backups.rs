@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
-use stock::operation::Id;
+use stock::domain::operation::Id;
 use stock::store::{self, Creation};
 use testkit::eventually;
 

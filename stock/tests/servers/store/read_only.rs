@@ -1,7 +1,7 @@
 //! A server that refuses writes.
 
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
-use stock::repository::{Redlocked, RowLock, StockRepository};
+use stock::repository::{Engine, StockRepository};
 use stock::store;
 use testkit::eventually;
 
@@ -19,8 +19,8 @@ async fn creating_a_record_on_a_read_only_database_fails_with_store_read_only() 
         backend.server().query("", sql).await.unwrap();
     }
     let url = backend.url.replace("root@", "clerk:hush@");
-    let repository = RowLock::new(open(&url).await.unwrap());
-    let product = stock::operation::Id::new(1).unwrap();
+    let repository = Engine::row_lock(open(&url).await.unwrap());
+    let product = stock::domain::operation::Id::new(1).unwrap();
     let error = repository
         .create(product, fresh_key(), quantity(1))
         .await
@@ -40,8 +40,8 @@ async fn changes_fail_with_store_read_only_once_the_database_turns_read_only() {
         backend.server().query("", sql).await.unwrap();
     }
     let url = backend.url.replace("root@", "clerk:hush@");
-    let row_lock = RowLock::new(store::open(&url.parse().unwrap()).await.unwrap());
-    let redlocked = Redlocked::new(leased(&url).await, sim_locks());
+    let row_lock = Engine::row_lock(store::open(&url.parse().unwrap()).await.unwrap());
+    let redlocked = Engine::redlock(leased(&url).await, sim_locks());
     let repositories: [&dyn StockRepository; 2] = [&row_lock, &redlocked];
     let key = records::make(&row_lock, 10).await;
     for repository in repositories {

@@ -1,8 +1,8 @@
 //! The rows that a transaction locks, and those that it leaves free.
 
-use stock::operation::{Id, Operation};
-use stock::record::RowWrite;
-use stock::request::{Change, RequestId};
+use stock::domain::operation::{Id, Operation};
+use stock::domain::record::RowWrite;
+use stock::domain::request::{Change, RequestId};
 use stock::store::StoreError;
 
 use crate::support::backends::{Backend, migrated};
@@ -66,7 +66,7 @@ async fn locking_a_missing_record_does_not_block_its_creation() {
     let key = fresh_key();
     let mut looking = backend.store.begin().await.unwrap();
     assert_eq!(looking.lock_rows(&[key]).await.unwrap(), []);
-    let product = stock::operation::Id::new(1).unwrap();
+    let product = stock::domain::operation::Id::new(1).unwrap();
     // A wait for the open transaction would end with a conflict.
     backend
         .store
@@ -129,7 +129,7 @@ pub(crate) async fn check_skipping(backend: &Backend) {
     let changed = rows[0]
         .change(&change, None, None, (&RequestId::make(), 0))
         .unwrap();
-    let write = [stock::record::RowWrite::new(&rows[0], changed.row)];
+    let write = [stock::domain::record::RowWrite::new(&rows[0], changed.row)];
     waiting.write(&write).await.expect("the row is free");
     waiting.rollback().await;
     holder.rollback().await;

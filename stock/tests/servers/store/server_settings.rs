@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use stock::repository::{Redlocked, RowLock, StockRepository};
-use stock::request::{Request, RequestId};
+use stock::domain::request::{Request, RequestId};
+use stock::repository::{Engine, StockRepository};
 use stock::settings::{LEASE, Settings};
 use stock::store::{self, Access, LockNodes, StoreError, Writers};
 use testkit::SqlServer;
@@ -16,8 +16,8 @@ use crate::support::records::{self, lock};
 pub(crate) async fn both(url: &str) -> [Arc<dyn StockRepository>; 2] {
     let store = store::open(&url.parse().unwrap()).await.unwrap();
     [
-        Arc::new(RowLock::new(store)),
-        Arc::new(Redlocked::new(leased(url).await, sim_locks())),
+        Arc::new(Engine::row_lock(store)),
+        Arc::new(Engine::redlock(leased(url).await, sim_locks())),
     ]
 }
 

@@ -1,8 +1,8 @@
 //! The seven operations, with random levels.
 
 use proptest::prelude::*;
-use stock::levels::{LevelsError, StockLevels};
-use stock::operation::{MAX_INTEGER, Operation, Quantity};
+use stock::domain::levels::{LevelsError, StockLevels};
+use stock::domain::operation::{MAX_INTEGER, Operation, Quantity};
 
 /// Numbers near zero, near the limit, and in between.
 fn figure() -> impl Strategy<Value = u64> {

@@ -1,7 +1,7 @@
 //! Invalid parts of requests.
 
-use stock::operation::{Id, Quantity};
-use stock::request::{OrderId, RequestId};
+use stock::domain::operation::{Id, Quantity};
+use stock::domain::request::{OrderId, RequestId};
 
 /// Invalid quantities and ids are refused without asking the database. The message quotes only a
 /// few characters of them.

@@ -4,13 +4,13 @@
 use std::collections::HashMap;
 
 use proptest::prelude::*;
-use stock::hold::{Held, Hold};
-use stock::levels::StockLevels;
-use stock::log::LogEntry;
-use stock::operation::{Id, Operation, Quantity, StockKey};
-use stock::record::{StockRecord, StockRow};
-use stock::request::{Change, ExpiresIn, OrderId, Request};
-use stock::unit_of_work::{Rejection, UnitOfWork, Writes};
+use stock::domain::hold::{Held, Hold};
+use stock::domain::levels::StockLevels;
+use stock::domain::log::LogEntry;
+use stock::domain::operation::{Id, Operation, Quantity, StockKey};
+use stock::domain::record::{StockRecord, StockRow};
+use stock::domain::request::{Change, ExpiresIn, OrderId, Request};
+use stock::domain::unit_of_work::{Rejection, UnitOfWork, Writes};
 
 fn key(number: u64) -> StockKey {
     StockKey::new(number, 0).unwrap()

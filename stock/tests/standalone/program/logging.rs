@@ -104,12 +104,6 @@ async fn a_fatal_error_is_logged_as_json_if_the_log_format_is_json() {
         ),
         (&["serve"], &[JSON, ("STOCK_QUEUE", "0")], 2, "STOCK_QUEUE"),
         (
-            &["serve"],
-            &[JSON, ("STOCK_CONFIG", "a")],
-            2,
-            "STOCK_CONFIG",
-        ),
-        (
             &["serve", "--log-format", "json", "--tokens", "a"],
             &[],
             2,

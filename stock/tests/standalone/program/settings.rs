@@ -176,3 +176,20 @@ async fn an_invalid_lock_ttl_fails_the_start_and_the_error_names_the_range() {
             .await;
     }
 }
+
+#[tokio::test]
+async fn a_malformed_warm_list_stops_only_the_commands_that_use_it() {
+    let folder = tempfile::TempDir::new().unwrap();
+    let variables = [("STOCK_CACHE_WARM", "1/0,,2/0")];
+    for (args, status) in [
+        (&["serve", "--bind", "127.0.0.1:0", "--no-migrate"][..], 2),
+        (&["config"], 2),
+        (&["migrate"], 0),
+        (&["export"], 0),
+    ] {
+        let output = crate::support::command::run(&folder, args, &variables).await;
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(status), "{args:?}: {said}");
+        assert_eq!(said.contains("STOCK_CACHE_WARM"), status == 2, "{said}");
+    }
+}

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use stock::repository::{Redlocked, StockRepository};
+use stock::repository::{Engine, StockRepository};
 use testkit::PATIENCE;
 use tokio::sync::Notify;
 
@@ -16,11 +16,12 @@ use crate::support::records::{self, basket, lock};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_cancelled_while_waiting_for_a_lock_is_never_applied() {
     let (backend, redlock) = (Backend::sqlite().await, sim_locks());
-    let repository = Redlocked::new(backend.leased.clone(), redlock.clone()).wait(PATIENCE);
+    let repository =
+        Engine::redlock(backend.leased.clone(), redlock.clone()).with_queue_timeout(PATIENCE);
     let key = records::make(&repository, 10).await;
     let other = redlock.lock(key.lock_key()).await.unwrap();
     let moment = Duration::from_millis(200);
-    let impatient = repository.clone().wait(moment);
+    let impatient = repository.clone().with_queue_timeout(moment);
     let error = impatient.apply(basket(&[key])).await.unwrap_err();
     assert_eq!(error.code(), "lock_contended", "{error:?}");
     // This request's deadline is far away, so only the cancellation can end it.
@@ -37,7 +38,7 @@ async fn a_request_cancelled_while_waiting_for_a_lock_is_never_applied() {
 async fn a_request_in_a_transaction_is_still_applied_after_its_caller_cancels() {
     own_process!();
     let backend = Backend::sqlite().await;
-    let repository = Redlocked::new(backend.leased.clone(), sim_locks());
+    let repository = Engine::redlock(backend.leased.clone(), sim_locks());
     let key = records::make(&repository, 10).await;
     let (begun, gone) = (Arc::new(Notify::new()), Arc::new(OnceLock::new()));
     let pause = {

@@ -5,10 +5,10 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
-use stock::error::RepositoryError;
-use stock::operation::{Operation, StockKey};
-use stock::repository::{Redlocked, StockRepository};
-use stock::request::{Change, Request, RequestId};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, Request, RequestId};
+use stock::repository::RepositoryError;
+use stock::repository::{Engine, StockRepository};
 use testkit::PATIENCE;
 use tokio::task::JoinSet;
 
@@ -27,7 +27,8 @@ const WAIT: Duration = Duration::from_secs(5);
 async fn requests_finish_and_apply_at_most_once_despite_panics_and_lock_node_outages() {
     own_process!();
     let (backend, nodes) = (Backend::sqlite().await, sim_nodes());
-    let repository = Redlocked::new(backend.leased.clone(), locks_on(&nodes)).wait(WAIT);
+    let repository =
+        Engine::redlock(backend.leased.clone(), locks_on(&nodes)).with_queue_timeout(WAIT);
     let keys = make_many(&repository, 3, 1_000_000).await;
     for moment in ["redlocked-claimed", "redlocked-written"] {
         fail::cfg(moment, "2%panic").unwrap();
@@ -71,7 +72,7 @@ async fn requests_finish_and_apply_at_most_once_despite_panics_and_lock_node_out
 
 /// Requests, the number of their records, and whether they were carried out, if that is known.
 async fn ask_at_random(
-    repository: Redlocked,
+    repository: Engine,
     keys: Vec<StockKey>,
     mut random: StdRng,
 ) -> Vec<(RequestId, usize, Option<bool>)> {

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use stock::operation::{MAX_INTEGER, Operation};
-use stock::repository::{Redlocked, StockRepository};
-use stock::request::Change;
+use stock::domain::operation::{MAX_INTEGER, Operation};
+use stock::domain::request::Change;
+use stock::repository::{Engine, StockRepository};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::figures::figure;
@@ -33,7 +33,8 @@ const SOON: Duration = Duration::from_secs(2);
 async fn a_change_fails_with_lock_contended_while_another_client_holds_the_lock() {
     let backend = Backend::sqlite().await;
     let redlock = sim_locks();
-    let repository = Redlocked::new(backend.leased.clone(), redlock.clone()).wait(SOON);
+    let repository =
+        Engine::redlock(backend.leased.clone(), redlock.clone()).with_queue_timeout(SOON);
     let key = records::make(&repository, 10).await;
     let held = redlock.lock(key.lock_key()).await.unwrap();
     let error = repository
@@ -83,7 +84,7 @@ async fn closing_the_repository_settles_pending_requests_and_releases_its_locks(
     stock::metrics::install();
     let backend = Backend::sqlite().await;
     let nodes = sim_nodes();
-    let repository = Redlocked::new(backend.leased.clone(), locks_on(&nodes));
+    let repository = Engine::redlock(backend.leased.clone(), locks_on(&nodes));
     let key = records::make(&repository, 1_000).await;
     let mut clients = tokio::task::JoinSet::new();
     for _ in 0..CLIENTS {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use reqwest::Method;
 use serde_json::json;
-use stock::operation::StockKey;
+use stock::domain::operation::StockKey;
 use stock::store::PageSize;
 
 use crate::support::changes::{add, after, changes};

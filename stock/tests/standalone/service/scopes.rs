@@ -28,7 +28,6 @@ const REQUESTS: &[(&str, &[&str])] = &[
     ("GET /js/api.js", OPEN),
     ("GET /docs", OPEN),
     ("GET /docs/", OPEN),
-    ("GET /docs/index.html", OPEN),
     ("GET /docs/assets/swagger-ui.css", OPEN),
     ("GET /openapi.json", OPEN),
     ("GET /healthz", OPEN),

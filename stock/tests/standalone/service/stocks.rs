@@ -81,12 +81,12 @@ async fn put_on_an_existing_record_with_other_values_gets_409() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_uncached_record_is_read_from_the_database_and_then_from_the_local_cache() {
     let running = Running::start().await;
-    let key = stock::operation::StockKey::new(1, 0).unwrap();
-    let stock = stock::operation::Quantity::new(3).unwrap();
+    let key = stock::domain::operation::StockKey::new(1, 0).unwrap();
+    let stock = stock::domain::operation::Quantity::new(3).unwrap();
     running
         .instance
         .store()
-        .create(stock::operation::Id::new(1).unwrap(), key, stock)
+        .create(stock::domain::operation::Id::new(1).unwrap(), key, stock)
         .await
         .unwrap();
     let read = running.client.get("/v1/stocks/1/0").await;

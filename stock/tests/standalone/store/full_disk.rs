@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use stock::operation::{Operation, StockKey};
-use stock::repository::{Redlocked, RowLock, StockRepository};
-use stock::request::{Change, Request};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, Request};
+use stock::repository::{Engine, StockRepository};
 use stock::store::url::SqliteUrl;
 use stock::store::{self, DatabaseUrl};
 
@@ -45,8 +45,8 @@ async fn writes_to_a_full_sqlite_file_fail_and_work_again_once_space_is_freed() 
         ..SqliteUrl::new(path)
     });
     let store = store::open(&url).await.unwrap();
-    let row_lock: Arc<dyn StockRepository> = Arc::new(RowLock::new(store.clone()));
-    let redlocked: Arc<dyn StockRepository> = Arc::new(Redlocked::new(store.clone(), sim_locks()));
+    let row_lock: Arc<dyn StockRepository> = Arc::new(Engine::row_lock(store.clone()));
+    let redlocked: Arc<dyn StockRepository> = Arc::new(Engine::redlock(store.clone(), sim_locks()));
 
     let mut answered = 0;
     for repository in [&row_lock, &redlocked, &row_lock] {

@@ -2,7 +2,7 @@
 
 use std::io::{Seek as _, SeekFrom, Write as _};
 
-use stock::repository::{Redlocked, RowLock, StockRepository};
+use stock::repository::{Engine, StockRepository};
 use stock::store::{self, StoreError};
 use tempfile::TempDir;
 
@@ -93,8 +93,8 @@ async fn a_read_only_sqlite_file_fails_writes_with_store_read_only_and_allows_re
     file.write_all(&[3]).unwrap();
     drop(file);
     let store = store::open(&backend.url.parse().unwrap()).await.unwrap();
-    let row_lock = RowLock::new(store.clone());
-    let redlocked = Redlocked::new(store.clone(), sim_locks());
+    let row_lock = Engine::row_lock(store.clone());
+    let redlocked = Engine::redlock(store.clone(), sim_locks());
     let repositories: [&dyn StockRepository; 2] = [&row_lock, &redlocked];
     for repository in repositories {
         let error = repository.change(lock(key, 1)).await.unwrap_err();

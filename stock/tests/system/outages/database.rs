@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::error::RepositoryError;
-use stock::operation::{Operation, StockKey};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, Request};
+use stock::domain::unit_of_work::UnitOfWork;
+use stock::repository::RepositoryError;
 use stock::repository::StockRepository;
-use stock::request::{Change, Request};
 use stock::store::{StoreError, Transaction};
-use stock::unit_of_work::UnitOfWork;
 
 use crate::support::backends::{Backend, migrated, sim_locks};
 use crate::support::records;

@@ -4,10 +4,10 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use stock::error::RepositoryError;
-use stock::operation::Operation;
-use stock::request::{Change, Request, RequestId};
-use stock::unit_of_work::Answer;
+use stock::domain::operation::Operation;
+use stock::domain::request::{Change, Request, RequestId};
+use stock::domain::unit_of_work::Answer;
+use stock::repository::RepositoryError;
 use testkit::{Mode, eventually};
 use tokio::task::JoinHandle;
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use stock::operation::{Operation, StockKey};
-use stock::repository::{Redlocked, StockRepository};
-use stock::request::Change;
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::Change;
+use stock::repository::{Engine, StockRepository};
 use testkit::RedisServer;
 use tokio::task::JoinSet;
 
@@ -20,7 +20,7 @@ const INSTANCES: u64 = 4;
 const CLIENTS: usize = 16;
 
 /// The number of changes by each instance.
-async fn rush(repositories: &[Redlocked], key: StockKey) -> Vec<u64> {
+async fn rush(repositories: &[Engine], key: StockKey) -> Vec<u64> {
     let until = Instant::now() + RUSH;
     let mut clients = JoinSet::new();
     let mut counts = Vec::new();
@@ -52,7 +52,7 @@ async fn no_instance_starves_when_several_contend_for_one_record() {
     let mut repositories = Vec::new();
     for _ in 0..INSTANCES {
         // Each has its own connections and lock manager, like a process.
-        repositories.push(Redlocked::new(leased(&backend.url).await, locks(&nodes)));
+        repositories.push(Engine::redlock(leased(&backend.url).await, locks(&nodes)));
     }
     let key = records::make(&repositories[0], 10_000_000).await;
     let counts = rush(&repositories, key).await;

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-use stock::operation::StockKey;
-use stock::repository::{Redlocked, StockRepository};
+use stock::domain::operation::StockKey;
+use stock::repository::{Engine, StockRepository};
 use testkit::eventually;
 use tokio::task::JoinSet;
 
@@ -110,7 +110,7 @@ async fn redlock_repository_metrics_report_waits_batches_commits_and_stale_lease
     own_process!();
     let handle = PrometheusBuilder::new().install_recorder().unwrap();
     let backend = Backend::mariadb().await;
-    let repository = Redlocked::new(backend.leased.clone(), locks_on(&sim_nodes()));
+    let repository = Engine::redlock(backend.leased.clone(), locks_on(&sim_nodes()));
     let key = records::make(&repository, 1_000_000).await;
     let figures = Figures::of(&handle, "redlock");
     rush(&repository, key).await;
@@ -148,7 +148,7 @@ async fn redlock_repository_metrics_report_waits_batches_commits_and_stale_lease
 }
 
 /// 32 clients ask for 50 units each.
-async fn rush(repository: &Redlocked, key: StockKey) {
+async fn rush(repository: &Engine, key: StockKey) {
     let mut clients = JoinSet::new();
     for _ in 0..32 {
         let repository = repository.clone();
@@ -162,7 +162,7 @@ async fn rush(repository: &Redlocked, key: StockKey) {
 }
 
 /// Waiting for a locked row counts as waiting, not as a part of the commit.
-async fn held_row(backend: &Backend, repository: &Redlocked, key: StockKey, figures: &Figures) {
+async fn held_row(backend: &Backend, repository: &Engine, key: StockKey, figures: &Figures) {
     let figures = Figures::of(&figures.handle, figures.repository);
     let mut holder = backend.store.begin().await.unwrap();
     holder.lock_rows(&[key]).await.unwrap();
@@ -184,7 +184,7 @@ async fn held_row(backend: &Backend, repository: &Redlocked, key: StockKey, figu
 }
 
 /// The row has a larger token than the lease.
-async fn stale_lease(backend: &Backend, repository: &Redlocked, key: StockKey, figures: &Figures) {
+async fn stale_lease(backend: &Backend, repository: &Engine, key: StockKey, figures: &Figures) {
     // An old lease and a known row must be gone first.
     eventually(async || {
         let ahead = format!(

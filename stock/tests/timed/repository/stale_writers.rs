@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use stock::operation::{Operation, StockKey};
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::request::{Change, Request};
 use stock::repository::StockRepository;
-use stock::request::{Change, Request};
 use stock::settings::LEASE;
 use testkit::RedisServer;
 

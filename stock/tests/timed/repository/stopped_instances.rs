@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use stock::operation::StockKey;
-use stock::repository::{Redlocked, StockRepository};
+use stock::domain::operation::StockKey;
+use stock::repository::{Engine, StockRepository};
 use testkit::{RedisServer, eventually};
 use tokio::task::JoinSet;
 
@@ -27,7 +27,7 @@ struct Rush {
 
 impl Rush {
     /// Each basket has two random records.
-    fn over(instances: &[Redlocked], clients: usize, keys: &[StockKey]) -> Self {
+    fn over(instances: &[Engine], clients: usize, keys: &[StockKey]) -> Self {
         let (slowest, is_over) = (
             Arc::new(AtomicU64::new(0)),
             Arc::new(AtomicBool::new(false)),
@@ -85,7 +85,7 @@ struct Stopped {
     /// The records of its basket.
     own: Vec<StockKey>,
     others: Vec<StockKey>,
-    instances: Vec<Redlocked>,
+    instances: Vec<Engine>,
     _nodes: Vec<RedisServer>,
 }
 

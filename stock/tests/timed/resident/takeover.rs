@@ -5,9 +5,9 @@
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
-use stock::operation::StockKey;
+use stock::domain::operation::StockKey;
+use stock::domain::request::RequestId;
 use stock::repository::StockRepository;
-use stock::request::RequestId;
 use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::Backend;

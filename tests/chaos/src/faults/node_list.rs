@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures_util::future::BoxFuture;
+use stock::domain::operation::StockKey;
 use stock::instance::lock_nodes;
-use stock::operation::StockKey;
 use stock::store;
 use testkit::Reply;
 use tokio::time::{sleep, timeout};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use stock::record::StockRecord;
+use stock::domain::record::StockRecord;
 
 /// The number of requests without an answer.
 pub(crate) const NO_ANSWER: u64 = 0;

@@ -1,9 +1,9 @@
 //! Turns the questions of buyers into requests of the library.
 
 use anyhow::bail;
-use stock::operation::{Id, Quantity, StockKey};
-use stock::order::{OrderLine, OrderRequest, Verb};
-use stock::request::{Change, ExpiresIn, OrderId, Request, RequestId};
+use stock::domain::operation::{Id, Quantity, StockKey};
+use stock::domain::order::{OrderLine, OrderRequest, Verb};
+use stock::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId};
 
 use super::orders::{Line, Part, WholeOrder};
 

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ::stock::operation::{Id, Quantity, StockKey};
+use ::stock::domain::operation::{Id, Quantity, StockKey};
 use ::stock::store;
 use anyhow::ensure;
 use testkit::{Proxy, SqlServer};

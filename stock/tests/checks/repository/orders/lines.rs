@@ -1,12 +1,12 @@
 //! The lines of orders: their warehouses, and late payments.
 
 use macro_rules_attribute::apply;
-use stock::error::RepositoryError;
-use stock::hold::Held;
-use stock::operation::{Operation, StockKey};
-use stock::order::{OrderLine, OrderRequest, Verb};
-use stock::request::Change;
-use stock::unit_of_work::Answer;
+use stock::domain::hold::Held;
+use stock::domain::operation::{Operation, StockKey};
+use stock::domain::order::{OrderLine, OrderRequest, Verb};
+use stock::domain::request::Change;
+use stock::domain::unit_of_work::Answer;
+use stock::repository::RepositoryError;
 
 use super::{Order, keys_of, two_records};
 use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};

@@ -1,10 +1,10 @@
 //! Retries of requests for whole orders.
 
 use macro_rules_attribute::apply;
-use stock::note::Reason;
-use stock::operation::Operation;
-use stock::order::{OrderLine, Verb};
-use stock::request::{Change, Request};
+use stock::domain::note::Reason;
+use stock::domain::operation::Operation;
+use stock::domain::order::{OrderLine, Verb};
+use stock::domain::request::{Change, Request};
 
 use super::{Order, two_records};
 use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ::redlock::Redlock;
 use stock::cache::Cached;
-use stock::repository::{Redlocked, RowLock, StockRepository};
+use stock::repository::{Engine, StockRepository};
 use testkit::RedisServer;
 
 use super::residents::settled;
@@ -64,8 +64,8 @@ pub(super) async fn two_of_each_kind(backend: &Backend, redlocks: [Redlock; 2]) 
     let repositories = [
         backend.redlocked(&first),
         backend.row_lock(),
-        Arc::new(Redlocked::new(leased(&backend.url).await, second)),
-        Arc::new(RowLock::new(migrated(&backend.url).await)),
+        Arc::new(Engine::redlock(leased(&backend.url).await, second)),
+        Arc::new(Engine::row_lock(migrated(&backend.url).await)),
     ];
     Subject::new(backend, repositories)
 }

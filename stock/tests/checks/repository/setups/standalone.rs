@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stock::repository::RowLock;
+use stock::repository::Engine;
 
 use crate::checks::repository::{Check, Subject};
 use crate::support::backends::{Backend, migrated, sim_locks};
@@ -20,7 +20,7 @@ pub(crate) async fn redlock(check: Check) {
 /// Both kinds of repositories, and one with the connections of another process.
 pub(crate) async fn side_by_side(check: Check) {
     let backend = Backend::sqlite().await;
-    let other = Arc::new(RowLock::new(migrated(&backend.url).await));
+    let other = Arc::new(Engine::row_lock(migrated(&backend.url).await));
     let repositories = [backend.redlocked(&sim_locks()), backend.row_lock(), other];
     check(&Subject::new(&backend, repositories)).await;
 }

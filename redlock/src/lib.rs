@@ -91,6 +91,8 @@ mod background;
 mod clock;
 mod error;
 mod failpoint;
+#[doc(hidden)]
+pub mod internals;
 mod key_cache;
 mod lease;
 mod lock;
@@ -99,9 +101,8 @@ mod manager;
 mod metrics;
 #[cfg(feature = "metrics")]
 pub mod metrics;
-pub mod node;
-#[doc(hidden)]
-pub mod protocol;
+mod node;
+mod protocol;
 mod queue;
 mod rng;
 mod round;
@@ -201,15 +202,13 @@ pub use manager::inspect::{Inspection, NodeInspection, NodeState};
 pub use manager::list::{ListedLock, Listing};
 pub use manager::lock_state::LockState;
 pub use manager::preflight::{NodePreflight, Preflight};
-#[doc(hidden)]
-pub use manager::votes::Votes;
 pub use manager::watch::Watch;
 pub use manager::{HeldLease, Redlock};
-pub use node::Node;
 #[cfg(feature = "redis")]
 pub use node::redis::RedisNode;
 #[cfg(feature = "sim")]
 pub use node::sim::{SimCounts, SimLink, SimNetwork, SimNode};
+pub use node::{Node, NodeInfo, Role};
 pub use protocol::fencing::{FencingToken, InvalidToken, MAX_FENCE_FLOOR};
 pub use protocol::limits::TtlProblem;
 pub use protocol::resource::Resource;

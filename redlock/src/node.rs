@@ -13,8 +13,8 @@ mod request;
 mod responder;
 #[cfg(feature = "sim")]
 pub(crate) mod sim;
-#[cfg(feature = "sim")]
-pub mod suite;
+#[cfg(feature = "internals")]
+pub(crate) mod suite;
 
 use std::fmt;
 use std::sync::Arc;
@@ -25,44 +25,33 @@ use futures_util::future::BoxFuture;
 pub(crate) use self::floor::LongCountersReason;
 pub(crate) use self::info::{CLUSTER_WITHOUT_INFO_WARNING, UNVERIFIED_CERTIFICATE_WARNING};
 pub use self::info::{NodeInfo, Role};
-#[doc(hidden)]
 pub use self::marker::Marker;
 pub use self::peers::Peers;
 pub(crate) use self::primary::{CONFIRMATION_TTL, MIN_SAFE_DOWN_AFTER};
-#[cfg(feature = "tls-no-provider")]
-#[doc(hidden)]
-pub use self::redis::TlsFiles;
-#[cfg(feature = "redis")]
-#[doc(hidden)]
-pub use self::redis::{has_tls, mask_argument, mask_urls, script, split_urls};
 pub use self::request::{KeyState, Reply, Request};
 pub(crate) use self::responder::{Recipient, Response};
 pub use self::responder::{Responder, Subscriber};
-pub use crate::error::NodeError;
-use crate::error::{Cause, FailureKind};
-#[doc(hidden)]
-pub use crate::error::{hint_for_tests, join_failures, join_reasons};
-#[doc(hidden)]
-pub use crate::protocol::lock_value::holder_in_words;
-pub use crate::protocol::resource::Claim;
+use crate::error::{Cause, FailureKind, NodeError};
 
 /// One independent lock server.
 ///
-/// `send` takes a callback instead of being `async`, because a request must outlive a caller that
-/// has lost interest in it. Dropping a future must not withdraw a request, or the release queued
-/// behind it.
-///
-/// An implementation must follow these rules, which you can check with `node::suite::conformance`
-/// (feature `sim`):
-///
-/// - `send` returns immediately and never blocks. The response is delivered once, through the
-///   responder.
-/// - Requests that share a key take effect in the order they were sent, or not at all. Only a
-///   failed release may be retried later.
-/// - A request that has left the process is never cancelled.
-/// - If the node is known to be down, a request fails without waiting for it.
-/// - The backlog is bounded. Once it is full, every request except a release is rejected with
-///   [`Cause::Backlog`].
+/// It is either a `RedisNode` or a `SimNode`. Other crates cannot rely on implementing this trait,
+/// because its other methods are internal.
+//
+// `send` takes a callback instead of being `async`, because a request must outlive a caller that
+// has lost interest in it. Dropping a future must not withdraw a request, or the release queued
+// behind it.
+//
+// An implementation must follow these rules, which `suite::conformance` checks:
+//
+// - `send` returns immediately and never blocks. The response is delivered once, through the
+//   responder.
+// - Requests that share a key take effect in the order they were sent, or not at all. Only a failed
+//   release may be retried later.
+// - A request that has left the process is never cancelled.
+// - If the node is known to be down, a request fails without waiting for it.
+// - The backlog is bounded. Once it is full, every request except a release is rejected with
+//   `Cause::Backlog`.
 pub trait Node: fmt::Debug + Send + Sync + 'static {
     /// Returns the name used in errors, inspections and logs. It must be unique within a manager.
     fn name(&self) -> &str;
@@ -79,13 +68,16 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
     /// after a restart ([`Cause::Quarantined`]), while it is a replica ([`Cause::Replica`]), and if
     /// it is the same server as another node ([`Cause::SameServer`]). A node that wraps another one
     /// must forward this call.
+    #[doc(hidden)]
     fn join(&self, peers: &Peers);
 
     /// Queues `request`. Its response goes to `responder`.
+    #[doc(hidden)]
     fn send(&self, request: Request, responder: Responder);
 
     /// Notifies `subscriber` whenever one of `keys` is released, until the returned value is
     /// dropped. Implementing this is optional, because waiters poll if they get no notices.
+    #[doc(hidden)]
     #[must_use = "the subscription ends when this value is dropped"]
     fn subscribe(&self, _keys: &Arc<[String]>, _subscriber: Subscriber) -> Box<dyn Send + Sync> {
         Box::new(())
@@ -96,6 +88,7 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
     ///
     /// Implementing this is optional. Without it, [`Redlock::list`](crate::Redlock::list) reports
     /// that the node cannot scan.
+    #[doc(hidden)]
     fn held_keys(
         &self,
         _prefix: &str,
@@ -106,12 +99,14 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
     }
 
     /// Returns what the handle knows about its node, without sending a request.
+    #[doc(hidden)]
     fn status(&self) -> NodeStatus {
         NodeStatus::default()
     }
 
     /// Returns whether the node uses tokio's clock, which tests can pause. If so, its leases are
     /// measured with the same clock.
+    #[doc(hidden)]
     fn is_simulated(&self) -> bool {
         false
     }

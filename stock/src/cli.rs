@@ -182,7 +182,7 @@ fn exit_with_usage_error(error: &clap::Error) -> ! {
     let plain = error.to_string();
     let shown = match error.get(ContextKind::InvalidArg).map(ToString::to_string) {
         Some(text) if error.kind() == ErrorKind::UnknownArgument => {
-            redlock::node::mask_argument(&plain, &text)
+            redlock::internals::mask_argument(&plain, &text)
         }
         _ => plain.clone(),
     };

@@ -20,11 +20,9 @@
 use crate::domain::hold::Hold;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::{FullEntry, LogEntry};
-use crate::domain::operation::StockKey;
-use crate::domain::record::StockRow;
 use crate::domain::request::{Change, OrderId, Request};
 use crate::domain::unit_of_work::{Answer, Changeset, Rejection, UnitOfWork, Writes};
-use crate::store::{RowLockWait, StoreError, Transaction};
+use crate::store::{StoreError, Transaction};
 
 /// Identifies a hold by the database id of its record and by its order.
 type HoldKey = (u64, OrderId);
@@ -85,37 +83,23 @@ impl UnitOfWork {
 }
 
 impl Transaction {
-    /// Like [`lock_rows`](Self::lock_rows), but waits at most 300 ms in total. Returns `None` if
-    /// some rows are still locked after that. The transaction continues, and may have locked some
-    /// of the rows.
-    pub async fn lock_rows_soon(
-        &mut self,
-        keys: &[StockKey],
-    ) -> Result<Option<Vec<StockRow>>, StoreError> {
-        self.try_lock_rows_within(keys, RowLockWait::Short).await
-    }
-
     /// Like [`lock_rows`](Self::lock_rows), but does not wait: rows that other transactions have
     /// locked are left out.
-    pub async fn lock_free_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.lock_rows_with_wait(keys, RowLockWait::None).await
+    #[cfg(feature = "internals")]
+    pub async fn lock_free_rows(
+        &mut self,
+        keys: &[crate::domain::operation::StockKey],
+    ) -> Result<Vec<crate::domain::record::StockRow>, StoreError> {
+        self.lock_rows_with_wait(keys, crate::store::RowLockWait::None)
+            .await
     }
 
     /// Adds entries to the log. Fails with [`StoreError::DuplicateRequest`] if another transaction
     /// has applied one of the requests.
+    #[cfg(feature = "internals")]
     pub async fn append(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
         let changeset = Changeset {
             entries: entries.iter().cloned().map(FullEntry::from).collect(),
-            ..Changeset::default()
-        };
-        self.save(&changeset).await
-    }
-
-    /// Inserts the holds without an id, and updates the others. Their totals, such as shipped
-    /// units, are unknown afterwards.
-    pub async fn write_holds(&mut self, holds: &[Hold]) -> Result<(), StoreError> {
-        let changeset = Changeset {
-            holds: holds.iter().cloned().map(HoldRow::from).collect(),
             ..Changeset::default()
         };
         self.save(&changeset).await

@@ -1,7 +1,7 @@
 //! Stock records, their changes and the outcomes, as plain data and arithmetic: no I/O, no locks.
 //!
-//! Reading order: [`operation`], [`request`], [`order`] and [`note`] (input), [`levels`] and
-//! [`hold`] (rules), [`record`] and [`log`] (results), [`unit_of_work`] (many requests in memory).
+//! Reading order: [`operation`], [`request`] and [`note`] (input), [`levels`] and [`hold`] (rules),
+//! [`record`], [`log`] and [`unit_of_work`] (results).
 
 pub mod code;
 pub(crate) mod customer;
@@ -12,10 +12,10 @@ pub mod levels;
 pub mod log;
 pub mod note;
 pub mod operation;
-pub mod order;
+pub(crate) mod order;
 pub(crate) mod plural;
 pub mod record;
-mod refusal;
+pub(crate) mod refusal;
 pub mod request;
 pub mod sku;
 pub mod unit_of_work;

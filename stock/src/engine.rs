@@ -18,7 +18,7 @@
 //! ```
 
 mod commit_loop;
-pub mod error;
+pub(crate) mod error;
 mod job;
 mod leases;
 mod lost_commit;
@@ -32,8 +32,8 @@ use std::time::Duration;
 use redlock::Redlock;
 
 use self::commit_loop::Queue;
-pub(crate) use self::job::ForwardingConditions;
-pub use self::job::{Job, JobError, JobResult};
+pub(crate) use self::job::{ForwardingConditions, JobError};
+pub use self::job::{Job, JobResult};
 pub(crate) use self::leases::LeaseQueuing;
 use self::transaction::{JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner};
 pub(crate) use self::waits::{Wait, WaitTimeline, Waits};

@@ -105,6 +105,7 @@ impl HoldExpiry {
     /// # Cancel safety
     ///
     /// This method is cancel-safe, like [`run`](Self::run).
+    #[cfg(feature = "internals")]
     pub async fn pass(&self) -> Result<Option<ExpiryReport>, StoreError> {
         Ok(self
             .run_pass_if_lock_is_free()

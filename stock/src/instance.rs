@@ -23,9 +23,9 @@ use anyhow::Context;
 use tokio::task::JoinHandle;
 
 pub use self::config::Mode;
-pub use self::local_node::LocalNode;
-pub(crate) use self::lock_nodes::check_node_urls;
-pub use self::lock_nodes::{Locks, lock_nodes};
+pub(crate) use self::local_node::LocalNode;
+pub use self::lock_nodes::lock_nodes;
+pub(crate) use self::lock_nodes::{Locks, check_node_urls};
 
 use self::background::BackgroundJobs;
 pub(crate) use self::config::{Config, LockSource};

@@ -6,7 +6,7 @@
 
 #![allow(
     clippy::missing_errors_doc,
-    reason = "`ErrorKind` says what each error means"
+    reason = "`Code` says what each error means"
 )]
 
 mod builder;
@@ -33,7 +33,8 @@ use futures_util::future::try_join_all;
 pub use self::builder::InventoryBuilder;
 pub use self::call::Call;
 pub use self::create::{Created, MAX_NEW_RECORDS, NewRecord};
-pub use self::error::{Error, ErrorKind};
+pub use self::error::Error;
+pub(crate) use self::error::ErrorKind;
 pub use self::goods::Adjustment;
 pub use self::line::Line;
 pub use self::lists::Selection;
@@ -42,6 +43,7 @@ pub use self::order::{LockOrder, MoveOrder, Order};
 pub use self::order_status::{LineStatus, OrderStatus};
 pub use self::order_totals::{ExpiredLine, OrderTotals};
 pub use self::requests::EarlierAnswer;
+pub use crate::settings::RepositoryKind;
 
 use self::skus::SkuCache;
 use crate::cache::Warmed;
@@ -90,6 +92,24 @@ impl Inventory {
         InventoryBuilder::new(database_url)
     }
 
+    /// Uses an instance whose background jobs someone else stops.
+    pub(crate) fn sharing(instance: Arc<Instance>) -> Self {
+        Self {
+            instance,
+            skus: Arc::new(SkuCache::new()),
+            _stop_on_drop: None,
+        }
+    }
+
+    /// Uses an instance, and stops its background jobs when the last clone is dropped.
+    pub(crate) fn owning(instance: Instance) -> Self {
+        let instance = Arc::new(instance);
+        Self {
+            _stop_on_drop: Some(Arc::new(StopBackgroundOnDrop(instance.clone()))),
+            ..Self::sharing(instance)
+        }
+    }
+
     /// Returns a record, from the nearest cache that has it.
     ///
     /// # Examples
@@ -117,7 +137,7 @@ impl Inventory {
     }
 
     /// Like [`get`](Self::get), but also reports which cache level had the record.
-    pub async fn read(&self, name: impl Into<RecordName>) -> Result<Read, Error> {
+    pub(crate) async fn read(&self, name: impl Into<RecordName>) -> Result<Read, Error> {
         let key = self.key(name).await?;
         Ok(self.repository().read(key).await?)
     }
@@ -200,8 +220,7 @@ impl Inventory {
     }
 
     /// The parts behind the inventory: database, repository, cache and locks.
-    #[must_use]
-    pub fn instance(&self) -> &Arc<Instance> {
+    pub(crate) fn instance(&self) -> &Arc<Instance> {
         &self.instance
     }
 
@@ -211,25 +230,5 @@ impl Inventory {
 
     fn store(&self) -> &Store {
         self.instance.store()
-    }
-}
-
-impl From<Arc<Instance>> for Inventory {
-    fn from(instance: Arc<Instance>) -> Self {
-        Self {
-            instance,
-            skus: Arc::new(SkuCache::new()),
-            _stop_on_drop: None,
-        }
-    }
-}
-
-impl From<Instance> for Inventory {
-    fn from(instance: Instance) -> Self {
-        let instance = Arc::new(instance);
-        Self {
-            _stop_on_drop: Some(Arc::new(StopBackgroundOnDrop(instance.clone()))),
-            ..instance.into()
-        }
     }
 }

@@ -46,8 +46,7 @@
 //! The database keeps the stock correct: every transaction locks the row, and updates it only if
 //! its version is unchanged. So a failed lock node costs a retry, and never a unit.
 //!
-//! [`inventory`] has the calls, and [`domain`] their plain data. The other modules are the parts
-//! that `Inventory` is built from, for programs that assemble their own.
+//! [`inventory`] has the calls, and [`domain`] their plain data.
 //!
 //! The default feature `service` has the HTTP service and the program `stock`. A program that needs
 //! only [`Inventory`] builds faster with `default-features = false`.
@@ -60,10 +59,12 @@
         reason = "the service and the program use the rest"
     )
 )]
-// On docs.rs, each item names the feature that it needs.
-#![cfg_attr(docsrs, feature(doc_cfg))]
+#![cfg_attr(
+    not(feature = "internals"),
+    allow(unreachable_pub, reason = "`internals` exports these items")
+)]
 
-pub mod cache;
+mod cache;
 // The code of the `stock` binary lives in this library. In a separate crate, it would compile most
 // of the library's code again, and take a minute to build.
 #[cfg(feature = "service")]
@@ -73,30 +74,33 @@ mod compat;
 pub mod domain;
 mod engine;
 mod error_chain;
-pub mod expiry;
+mod expiry;
 mod failpoint;
 #[cfg(feature = "service")]
 mod files;
 mod finish_on_drop;
 #[cfg(feature = "service")]
 mod forwarding;
-pub mod instance;
+mod instance;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod internals;
 pub mod inventory;
-pub mod metrics;
+mod metrics;
 #[cfg(feature = "service")]
 mod pinned_tls;
 mod redis;
 pub mod redis_address;
-pub mod repository;
+mod repository;
 #[cfg(feature = "service")]
-pub mod service;
-pub mod settings;
+mod service;
+mod settings;
 pub mod store;
 mod timing;
 
 #[doc(no_inline)]
 pub use self::domain::code;
-pub use self::inventory::{Error, ErrorKind, Inventory, Line, NewRecord, RecordName, Selection};
+pub use self::inventory::{Error, Inventory, Line, NewRecord, RecordName, Selection};
 
 /// Runs the example of the README.
 #[cfg(doctest)]

@@ -13,7 +13,7 @@ use std::time::Duration;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 
-pub use self::figures::Figures;
+pub(crate) use self::figures::Figures;
 
 /// The upper bounds of the buckets for duration histograms, in seconds.
 const DURATION_BUCKETS: [f64; 14] = [
@@ -56,7 +56,7 @@ pub fn rendered() -> String {
 }
 
 /// Aggregates new values. Must be called regularly, or memory grows with each value.
-pub fn upkeep() {
+pub(crate) fn upkeep() {
     if let Some(Some(handle)) = RECORDER.get() {
         handle.run_upkeep();
     }

@@ -5,7 +5,7 @@
 //! ([`UnitOfWork`](crate::domain::unit_of_work::UnitOfWork)), and write them together with the log
 //! entries in one transaction, if the versions are still the same.
 
-pub mod resident;
+pub(crate) mod resident;
 mod whole_order;
 
 use std::fmt;
@@ -14,9 +14,12 @@ use std::sync::Arc;
 use futures_util::{StreamExt as _, stream};
 
 use crate::domain::operation::{Id, Quantity, StockKey};
+#[cfg(feature = "internals")]
 use crate::domain::order::OrderRequest;
 use crate::domain::record::StockRecord;
-use crate::domain::request::{Change, Request};
+#[cfg(feature = "internals")]
+use crate::domain::request::Change;
+use crate::domain::request::Request;
 use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::store::{Creation, Store};
 
@@ -24,9 +27,10 @@ pub use futures_util::future::BoxFuture;
 
 pub use self::resident::Resident;
 pub(crate) use self::whole_order::run_order;
-pub use crate::engine::error;
+use crate::engine::JobError;
+pub(crate) use crate::engine::error;
 pub use crate::engine::error::RepositoryError;
-pub use crate::engine::{Engine, Job, JobError, JobResult};
+pub use crate::engine::{Engine, Job, JobResult};
 
 /// How many jobs of `run_together` run at the same time, if each needs its own transaction.
 const MAX_CONCURRENT_UNBATCHED_JOBS: usize = 16;
@@ -60,6 +64,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     /// # Cancel safety
     ///
     /// As with [`apply`](Self::apply), the request may still be applied.
+    #[cfg(feature = "internals")]
     fn apply_order(&self, order: OrderRequest) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
         Box::pin(without_details(run_order(self, order)))
     }
@@ -72,6 +77,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     }
 
     /// Makes one change under a new id. Returns the record after it.
+    #[cfg(feature = "internals")]
     fn change(&self, change: Change) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {
         Box::pin(async move {
             let key = change.key;

@@ -29,7 +29,7 @@ use tokio::task::JoinHandle;
 
 use self::app::{App, AppState};
 pub(crate) use self::control_room::InstanceCommand;
-pub use self::control_room::Requests;
+pub(crate) use self::control_room::Requests;
 
 use self::control_room::ControlRoom;
 use self::server::layers::{self, MiddlewareState};
@@ -169,6 +169,7 @@ impl BoundListener {
         self.listener.routes.finish_startup_with(router);
         Service {
             url: self.url,
+            #[cfg(feature = "internals")]
             address: self.address,
             app,
             serving: tokio::spawn(self.listener.accept_until_closing(grace)),
@@ -180,6 +181,7 @@ impl BoundListener {
 #[derive(Debug)]
 pub struct Service {
     url: String,
+    #[cfg(feature = "internals")]
     address: SocketAddr,
     app: App,
     serving: JoinHandle<bool>,
@@ -237,6 +239,7 @@ impl Service {
     }
 
     /// The address that the service listens on.
+    #[cfg(feature = "internals")]
     pub fn address(&self) -> SocketAddr {
         self.address
     }

@@ -24,17 +24,18 @@ use std::time::Duration;
 use clap::ArgAction;
 use http::HeaderValue;
 
-pub use self::environment::{Shown, shown, without_unusable_variables};
+pub(crate) use self::environment::{Shown, shown, without_unusable_variables};
 #[cfg(feature = "service")]
 pub(crate) use self::service::Advertise;
 pub(crate) use self::service::ServiceSettings;
 pub use self::tokens::Tokens;
 pub(crate) use self::tokens::{Scope, Token};
-pub use self::values::{LogFormat, RepositoryKind, Secret, TlsFiles};
-pub(crate) use self::values::{number_parser, parse_address, seconds_parser};
+pub use self::values::RepositoryKind;
+pub(crate) use self::values::{LogFormat, Secret, TlsFiles};
+pub(crate) use self::values::{number_parser, parse_address, parse_repository, seconds_parser};
 pub(crate) use self::warm_list::{WarmEntry, WarmList};
-pub use redlock::RestartGuard;
-use redlock::node::{mask_urls, split_urls};
+use redlock::RestartGuard;
+use redlock::internals::{mask_urls, split_urls};
 
 use self::values::{
     parse_age_of_at_least_an_hour, parse_choice, parse_host, parse_origin, parse_restart_guard,
@@ -45,7 +46,7 @@ use crate::store::url::ALLOWED;
 use crate::store::{DatabaseUrl, InvalidDatabaseUrl};
 
 /// The default database.
-pub const DEFAULT_DATABASE: &str = "sqlite:stock.db";
+pub(crate) const DEFAULT_DATABASE: &str = "sqlite:stock.db";
 
 /// The default TTL of leases. `STOCK_LOCK_TTL` overrides it for `stock serve`.
 pub const LEASE: Duration = crate::timing::DEFAULT_LEASE_TTL;
@@ -103,7 +104,7 @@ pub struct Settings {
     pub redis_tls: bool,
     /// Locking strategy: redlock, row-lock, or resident. With resident, Redis accepts orders
     /// before they reach the database, so orders can be lost if Redis loses data
-    #[arg(long, env = "STOCK_REPOSITORY", default_value = "redlock", value_parser = parse_choice::<RepositoryKind>)]
+    #[arg(long, env = "STOCK_REPOSITORY", default_value = "redlock", value_parser = parse_repository)]
     pub repository: RepositoryKind,
     /// How far the database may lag behind Redis for resident records, 0 to 600 seconds. A lag
     /// speeds up short bursts, but if Redis loses data, the orders that have not reached the
@@ -295,7 +296,7 @@ impl Settings {
 
 /// A setting that is missing, or whose value cannot be used. Passwords in it are masked.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages say it")]
+#[allow(missing_docs, reason = "the messages say it")]
 pub enum SettingsError {
     #[error("{variable} is not set: {reason}")]
     NotSet {

@@ -31,10 +31,9 @@ const ALONE: [&str; 9] = [
 ];
 
 /// Pages of the documentation, each with a feature that it must name on docs.rs.
-const BADGES: [(&str, &str); 3] = [
+const BADGES: [(&str, &str); 2] = [
     ("redlock/struct.SimNode.html", "sim"),
     ("redlock/struct.RedisNode.html", "tls"),
-    ("stock/service/index.html", "service"),
 ];
 
 /// Runs clippy on each combination, and checks the documentation as users get it.

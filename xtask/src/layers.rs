@@ -28,6 +28,7 @@ const PROGRAMS: [&str; 4] = [
 const REDLOCK: CrateLayers = CrateLayers {
     source: "redlock/src",
     layers: &[
+        &["internals"],
         &["manager"],
         &["lock"],
         &["shared"],
@@ -45,7 +46,7 @@ const REDLOCK: CrateLayers = CrateLayers {
 const STOCK: CrateLayers = CrateLayers {
     source: "stock/src",
     layers: &[
-        &["cli"],
+        &["cli", "internals"],
         &["service"],
         &["files", "forwarding"],
         &["inventory"],

@@ -82,6 +82,10 @@ fn check_crates() -> anyhow::Result<()> {
         "-D",
         "warnings",
     ]))?;
+    // The tests' features make internal items public, which hides dead code.
+    announce("dead code");
+    let mut clippy = cargo(&["clippy", "-p", "redlock", "-p", "stock", "--lib"]);
+    run(clippy.args(["--", "-D", "warnings"]))?;
     announce("documentation");
     // `stock` enables every feature of `redlock` that has public items. The next check reuses this
     // build.

@@ -78,7 +78,6 @@ pub enum Request {
         max_ttl: Option<Duration>,
     },
     /// Return the node's marker, after replacing it if the node may have lost keys.
-    #[doc(hidden)]
     CheckMarker,
 }
 
@@ -115,7 +114,6 @@ pub enum Reply {
     /// The reply to `Info`, which is `None` if the user may not run `INFO`.
     Info(Option<Box<NodeInfo>>),
     /// The reply to `CheckMarker`.
-    #[doc(hidden)]
     Marker(Box<Marker>),
 }
 

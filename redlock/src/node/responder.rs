@@ -42,7 +42,7 @@ impl Responder {
     }
 
     /// Returns a responder that calls `deliver`.
-    #[cfg(any(test, feature = "sim"))]
+    #[cfg(any(test, feature = "internals"))]
     pub(crate) fn new(deliver: impl FnOnce(Response) + Send + 'static) -> Self {
         struct Callback<F>(parking_lot::Mutex<Option<F>>);
 

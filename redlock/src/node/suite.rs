@@ -27,14 +27,6 @@ const FUTURE_TOKEN: FencingToken = FencingToken::new(1 << 52).unwrap();
 /// # Panics
 ///
 /// Panics if a rule is broken, with a message that names the rule.
-///
-/// # Examples
-///
-/// ```
-/// # #[tokio::main] async fn main() {
-/// redlock::node::suite::conformance(redlock::SimNode::new("mine")).await;
-/// # }
-/// ```
 pub async fn conformance(node: impl Node) {
     let suite = Suite {
         node: Box::new(node),

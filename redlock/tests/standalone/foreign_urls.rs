@@ -1,6 +1,6 @@
 //! URLs that other Redis clients read, and this crate must not misread.
 
-use redlock::node::Node as _;
+use redlock::Node as _;
 use redlock::{ConfigError, RedisNode};
 
 use crate::support::secrets::{ENDS, output_without_passwords};

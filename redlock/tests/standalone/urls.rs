@@ -1,6 +1,6 @@
 //! The URLs of a cluster and of Sentinels: their names, their mistakes, and their passwords.
 
-use redlock::node::mask_urls;
+use redlock::internals::mask_urls;
 use redlock::{Node as _, RedisNode, Redlock};
 
 use crate::support::secrets::ENDS;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use proptest::prelude::*;
 use proptest::test_runner::{RngSeed, TestRunner};
-use redlock::node::suite::ask;
-use redlock::node::{Claim, KeyState, NodeError, Peers, Reply, Request, Responder};
+use redlock::internals::ask;
+use redlock::internals::{Claim, KeyState, NodeError, Peers, Reply, Request, Responder};
 use redlock::{Cause, FencingToken, Node, RedisNode, SimNetwork, SimNode};
 use testkit::RedisServer;
 

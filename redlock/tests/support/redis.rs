@@ -1,7 +1,7 @@
 //! Redis servers for tests, and counts of their keys and commands.
 
 use redlock::RedisNode;
-use redlock::node::suite::conformance;
+use redlock::internals::conformance;
 use testkit::{RedisBuilder, RedisServer, Reply};
 
 use crate::support::builder_for;

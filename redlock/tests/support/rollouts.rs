@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 
 use futures_util::future::join_all;
 use rand::RngExt as _;
-use redlock::node::{NodeError, Peers, Request, Responder};
+use redlock::internals::{NodeError, Peers, Request, Responder};
 use redlock::{Builder, Cause, Guard, Node, Redlock};
 use testkit::RedisServer;
 use tokio::time::{sleep, timeout};

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, ensure};
 use stock::domain::operation::StockKey;
-use stock::store;
+use stock::internals::store;
 
 use crate::database::{Database, PLENTY};
 use crate::scene::Scene;

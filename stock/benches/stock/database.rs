@@ -6,8 +6,8 @@ use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 use sqlx::{AssertSqlSafe, Connection, MySqlConnection, Row};
 use stock::domain::operation::MAX_INTEGER;
-use stock::store::url::MySqlUrl;
-use stock::store::{self, DatabaseUrl, Store};
+use stock::internals::store::MySqlUrl;
+use stock::internals::store::{self, DatabaseUrl, Store};
 use stock::{Inventory, NewRecord, RecordName};
 use testkit::SqlServer;
 

@@ -158,7 +158,7 @@ async fn the_database_of_a_service_keeps_its_lock_nodes() {
     let server = SqlServer::start().await.unwrap();
     let url = server.url("test");
     let database = crate::database::Database::open(&url).await.unwrap();
-    let nodes = stock::instance::lock_nodes(&["redis://shop:1".to_owned()]);
+    let nodes = stock::internals::instance::lock_nodes(&["redis://shop:1".to_owned()]);
     database.store().adopt_lock_nodes(&nodes).await.unwrap();
     let error = run_bench(["--scene=http", "--database", &url]).unwrap_err();
     assert!(error.to_string().contains("a service has used"), "{error}");

@@ -62,6 +62,7 @@ impl Cached {
     }
 
     /// Returns the same cache in front of another repository on the same database.
+    #[cfg(feature = "internals")]
     #[must_use]
     pub fn over(&self, inner: Arc<dyn StockRepository>) -> Self {
         Self {

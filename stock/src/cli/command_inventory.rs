@@ -56,7 +56,7 @@ fn command_config(settings: &Settings) -> anyhow::Result<Config> {
 
 async fn open_and_wait_for_write_back(config: &Config) -> anyhow::Result<Inventory> {
     let instance = Instance::open_with_config(config).await?;
-    let inventory = Inventory::from(instance);
+    let inventory = Inventory::owning(instance);
     inventory.wait_for_write_back().await?;
     Ok(inventory)
 }

@@ -43,7 +43,8 @@ use crate::instance::{Instance, Mode};
 use crate::metrics;
 use crate::service::{BoundListener, Service};
 use crate::settings::{
-    RepositoryKind, Secret, ServiceSettings, Settings, Tokens, number_parser, seconds_parser,
+    RepositoryKind, Secret, ServiceSettings, Settings, Tokens, number_parser, parse_repository,
+    seconds_parser,
 };
 
 /// Simulates a flash sale and checks that nothing was oversold.
@@ -72,7 +73,7 @@ pub(crate) struct Demo {
     stock: u64,
     /// Locking strategy: redlock, row-lock, or resident (needs REDIS_HOST) [default:
     /// STOCK_REPOSITORY, or redlock]
-    #[arg(long)]
+    #[arg(long, value_parser = parse_repository)]
     repository: Option<RepositoryKind>,
     /// Address and port of the control room. If given, tokens apply as in `stock serve`, so
     /// non-loopback addresses require one [default: 127.0.0.1:8080, or a free port if that is

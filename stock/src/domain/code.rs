@@ -12,6 +12,7 @@ macro_rules! codes {
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
         #[serde(rename_all = "snake_case")]
         #[cfg_attr(feature = "service", derive(utoipa::ToSchema), schema(example = "insufficient_stock"))]
+        #[non_exhaustive]
         pub enum Code {
             $(#[doc = $meaning] $code,)*
         }

@@ -6,6 +6,7 @@ use crate::domain::plural::count_of;
 
 /// The units in one order's hold, or the total over all holds of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Held {
     /// Ordered, but not paid yet.
     pub locked: u64,

@@ -19,10 +19,11 @@ use crate::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId};
 use crate::failpoint::planted;
 
 pub use crate::domain::held::Held;
-pub use crate::domain::refusal::Refusal;
+pub(crate) use crate::domain::refusal::Refusal;
 
 /// Whether anything is left of a hold, and if not, why.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum HoldState {
     /// The order holds units.
     Open,
@@ -49,6 +50,7 @@ impl HoldState {
 
 /// When a hold expires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum Expiry {
     /// It does not expire.
     Never,
@@ -60,6 +62,7 @@ pub enum Expiry {
 
 /// What an order holds of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Hold {
     /// The number in the database. `None` until it is stored.
     pub id: Option<u64>,
@@ -283,7 +286,7 @@ impl Change {
     /// The order whose hold must be read before this change, if there is one. `add` and `reset`
     /// move no units of orders.
     #[must_use]
-    pub fn hold_of(&self) -> Option<&OrderId> {
+    pub(crate) fn hold_of(&self) -> Option<&OrderId> {
         self.order_id
             .as_ref()
             .filter(|_| !matches!(self.operation, Operation::Add | Operation::Reset))

@@ -3,9 +3,10 @@
 //! All rules about moving units are here, as arithmetic without I/O. Every repository calls these
 //! functions.
 
-use crate::domain::code::Code;
-use crate::domain::operation::{InvalidQuantity, MAX_INTEGER, Operation, Quantity};
-use crate::domain::plural::count_of;
+pub(crate) mod error;
+
+pub(crate) use self::error::LevelsError;
+use crate::domain::operation::{MAX_INTEGER, Operation, Quantity};
 use crate::failpoint::planted;
 
 /// The units of a record, by state.
@@ -24,7 +25,8 @@ impl StockLevels {
     ///
     /// # Errors
     ///
-    /// Returns [`LevelsError::Overflow`] if they add up to more than 2^53 − 1.
+    /// Returns `LevelsError::Overflow` if they add up to more than 2^53 − 1.
+    #[doc(hidden)]
     pub fn new(available: u64, locked: u64, reserved: u64) -> Result<Self, LevelsError> {
         let stock = available.saturating_add(locked).saturating_add(reserved);
         if stock > MAX_INTEGER {
@@ -42,6 +44,7 @@ impl StockLevels {
 
     /// Creates levels from stored figures, including the stock. Returns `None` if they do not add
     /// up or are too large.
+    #[doc(hidden)]
     #[must_use]
     pub fn from_figures(stock: u64, available: u64, locked: u64, reserved: u64) -> Option<Self> {
         Self::new(available, locked, reserved)
@@ -89,7 +92,8 @@ impl StockLevels {
     ///
     /// # Errors
     ///
-    /// Returns a [`LevelsError`] with the figures if the levels do not allow the operation.
+    /// Returns a `LevelsError` with the figures if the levels do not allow the operation.
+    #[doc(hidden)]
     pub fn apply(self, operation: Operation, quantity: Quantity) -> Result<Self, LevelsError> {
         let (quantity, stock) = (quantity.for_operation(operation)?, self.stock());
         let Self {
@@ -159,51 +163,5 @@ impl StockLevels {
                 }
             }
         })
-    }
-}
-
-/// Why a change of the levels is rejected. Nothing has changed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-#[expect(missing_docs, reason = "the messages say it")]
-pub enum LevelsError {
-    #[error("not enough units ({quantity} requested, {available} available)")]
-    InsufficientStock { available: u64, quantity: u64 },
-    #[error("not enough locked units ({quantity} requested, {locked} locked): lock them first")]
-    InsufficientLocked { locked: u64, quantity: u64 },
-    #[error(
-        "not enough reserved units ({quantity} requested, {reserved} reserved): \
-         lock and reserve them first"
-    )]
-    InsufficientReserved { reserved: u64, quantity: u64 },
-    #[error("adding {quantity} to a stock of {stock} would exceed the maximum of {MAX_INTEGER}")]
-    Overflow { stock: u64, quantity: u64 },
-    #[error(
-        "cannot reset the stock to {}, with {locked} locked and {reserved} \
-         reserved: count those too. If units are missing, `remove` the available ones, then \
-         `unlock` or `release` orders in the same basket as the count, or their units go on sale",
-        count_of(*quantity, "unit")
-    )]
-    BelowCommitted {
-        locked: u64,
-        reserved: u64,
-        quantity: u64,
-    },
-    #[error(transparent)]
-    InvalidQuantity(#[from] InvalidQuantity),
-}
-
-impl LevelsError {
-    /// The code of this error.
-    #[must_use]
-    pub fn code(&self) -> Code {
-        match self {
-            Self::InsufficientStock { .. } => Code::InsufficientStock,
-            Self::InsufficientLocked { .. } => Code::InsufficientLocked,
-            Self::InsufficientReserved { .. } => Code::InsufficientReserved,
-            Self::Overflow { .. } => Code::Overflow,
-            Self::BelowCommitted { .. } => Code::BelowCommitted,
-            Self::InvalidQuantity(_) => Code::InvalidQuantity,
-        }
     }
 }

@@ -15,6 +15,7 @@ pub const MAX_INTEGER: u64 = (1 << 53) - 1;
     feature = "service",
     schema(rename_all = "lowercase", example = "lock")
 )]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum Operation {
     /// An order was placed: available → locked.
     Lock,
@@ -116,7 +117,7 @@ impl Quantity {
     /// # Errors
     ///
     /// Returns [`InvalidQuantity`] for zero units, except with a reset.
-    pub fn for_operation(self, operation: Operation) -> Result<u64, InvalidQuantity> {
+    pub(crate) fn for_operation(self, operation: Operation) -> Result<u64, InvalidQuantity> {
         // Allow zero units only for a reset, which sets the stock to a counted number, and a shelf
         // can be empty. All other operations move at least one unit.
         let least = u64::from(operation != Operation::Reset);
@@ -133,6 +134,7 @@ impl Quantity {
 /// A quantity that the operation does not allow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the quantity {quantity} is outside {least} to {MAX_INTEGER}")]
+#[non_exhaustive]
 pub struct InvalidQuantity {
     /// The quantity.
     pub quantity: u64,
@@ -176,6 +178,7 @@ impl fmt::Display for Id {
 /// The error for an id that is too large.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the id {number} exceeds the maximum of {}", Id::MAX)]
+#[non_exhaustive]
 pub struct InvalidId {
     /// The id.
     pub number: u64,
@@ -233,6 +236,7 @@ impl FromStr for StockKey {
     "expected a record as VARIANT/WAREHOUSE, such as 42/0, with each id from 0 to {}",
     Id::MAX
 )]
+#[non_exhaustive]
 pub struct InvalidStockKey;
 
 impl fmt::Display for StockKey {

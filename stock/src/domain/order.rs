@@ -13,7 +13,6 @@ use crate::domain::request::{
 
 /// A request for a whole order: all or nothing, for at most [`MAX_ORDER_RECORDS`] records.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct OrderRequest {
     /// The repository applies the request only once under this id. A retry gets the first
     /// response, even if the order has changed since.
@@ -40,7 +39,6 @@ pub struct OrderRequest {
 
 /// What happens to an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Verb {
     /// The order was placed: locks its lines, in addition to what it holds or
     /// [instead](OrderRequest::replace).
@@ -72,7 +70,6 @@ pub enum Verb {
 
 /// Units of a variant that an order locks in one warehouse, or moves.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct OrderLine {
     /// The variant.
     pub variant_id: Id,
@@ -103,6 +100,7 @@ impl OrderLine {
     }
 
     /// Replaces the warehouse by several, which are tried in this order.
+    #[cfg(feature = "internals")]
     #[must_use]
     pub fn warehouses(mut self, warehouse_ids: impl IntoIterator<Item = Id>) -> Self {
         self.warehouse_ids = warehouse_ids.into_iter().collect();
@@ -110,6 +108,7 @@ impl OrderLine {
     }
 
     /// Sets how many units must stay available.
+    #[cfg(feature = "internals")]
     #[must_use]
     pub fn keep(mut self, keep: Quantity) -> Self {
         self.keep = Some(keep);

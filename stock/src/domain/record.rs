@@ -1,11 +1,14 @@
-//! A stock record as callers see it, and its row in the database.
+//! A stock record as callers see it.
 
-use crate::domain::held::Held;
+pub(crate) mod row;
+
+pub(crate) use self::row::{RowWrite, StockRow};
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::{Id, StockKey};
 
 /// The stock of a variant in a warehouse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct StockRecord {
     /// The number in the database.
     pub id: u64,
@@ -24,44 +27,5 @@ impl StockRecord {
     #[must_use]
     pub fn available(&self) -> u64 {
         self.levels.available()
-    }
-}
-
-/// A record, with the columns that only writers need.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StockRow {
-    /// The record.
-    pub record: StockRecord,
-    /// The largest fencing token with which the row has been written, or 0.
-    pub fence: u64,
-    /// The units that open holds have locked and reserved.
-    pub held: Held,
-    /// The version up to which the log has been pruned.
-    pub pruned_version: u64,
-    /// Set while Redis accepts the orders of the record. It is a new random number each time that
-    /// Redis loads the record.
-    pub resident_epoch: Option<u64>,
-}
-
-/// An update of a row. It is written only if the row is still as it was read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RowWrite {
-    /// The version that was read.
-    pub version: u64,
-    /// The fence that was read.
-    pub fence: u64,
-    /// The new row.
-    pub row: StockRow,
-}
-
-impl RowWrite {
-    /// Replaces `before`, which was read, by `after`.
-    #[must_use]
-    pub fn new(before: &StockRow, after: StockRow) -> Self {
-        Self {
-            version: before.record.version,
-            fence: before.fence,
-            row: after,
-        }
     }
 }

@@ -9,8 +9,7 @@ use crate::domain::request::OrderId;
 
 /// Why a change is rejected. Nothing has changed, and the same change may be possible later.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-#[expect(missing_docs, reason = "the messages say it")]
+#[allow(missing_docs, reason = "the messages say it")]
 pub enum Refusal {
     #[error(transparent)]
     Levels(#[from] LevelsError),
@@ -68,7 +67,6 @@ pub enum Refusal {
         "the customer would have {} of product {product_id}, and the limit is {limit}",
         count_of(*units, "unit")
     )]
-    #[non_exhaustive]
     LimitExceeded {
         product_id: Id,
         limit: u64,
@@ -78,7 +76,6 @@ pub enum Refusal {
         "cannot return {}, because order {order_id} has {returnable} left to return",
         count_of(*quantity, "unit")
     )]
-    #[non_exhaustive]
     ReturnExceeded {
         order_id: OrderId,
         returnable: u64,
@@ -88,13 +85,11 @@ pub enum Refusal {
         "cannot tell how many units order {order_id} can return, because an older version of \
          `stock` changed the order: use `add` to put them back in stock"
     )]
-    #[non_exhaustive]
     ShippedUnknown { order_id: OrderId },
     #[error(
         "order {order_id} has too few locked units, and the number that expired is unknown because \
          an older version of `stock` changed the order: read the order and lock the missing units"
     )]
-    #[non_exhaustive]
     LostUnknown { order_id: OrderId },
 }
 

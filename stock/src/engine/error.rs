@@ -17,8 +17,7 @@ use crate::store::conflict::ConflictCause;
 /// [`ResidentUnknown`](Self::ResidentUnknown). The same request, retried under its id, is applied
 /// once.
 #[derive(Debug, Clone, thiserror::Error)]
-#[non_exhaustive]
-#[expect(missing_docs, reason = "the messages say it")]
+#[allow(missing_docs, reason = "the messages say it")]
 pub enum RepositoryError {
     #[error(transparent)]
     Invalid(#[from] InvalidRequest),

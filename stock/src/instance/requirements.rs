@@ -125,7 +125,7 @@ async fn check_lock_nodes_match(
         .into(),
         _ => SettingsError::new(
             "REDLOCK_NODES",
-            redlock::node::mask_urls(&nodes.join(",")),
+            redlock::internals::mask_urls(&nodes.join(",")),
             reason,
         )
         .into(),

@@ -85,14 +85,14 @@ impl InventoryBuilder {
     ///
     /// # Errors
     ///
-    /// Returns [`ErrorKind::Invalid`] for settings that cannot be used. [`ErrorKind::Open`] names
-    /// the server that failed.
+    /// Fails with `invalid_request` for settings that cannot be used, and with `not_ready` if a
+    /// server fails. The message names that server.
     pub async fn open(self) -> Result<Inventory, Error> {
         let config = self.into_config().map_err(Error::invalid)?;
         let instance = Instance::open_with_config(&config).await;
         let instance =
             instance.map_err(|error| ErrorKind::Open(Arc::from(error.into_boxed_dyn_error())))?;
-        Ok(instance.into())
+        Ok(Inventory::owning(instance))
     }
 
     /// Validates the settings and builds the configuration. Errors name this builder's methods
@@ -126,7 +126,7 @@ impl InventoryBuilder {
             .as_ref()
             .filter(|redis| !is_bare_host(&redis.host))
         {
-            let host = redlock::node::mask_urls(&redis.host);
+            let host = redlock::internals::mask_urls(&redis.host);
             return Err(format!(
                 "the host of `cache` is `{host}`; expected only a name or an address"
             ));

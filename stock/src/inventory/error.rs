@@ -32,9 +32,7 @@ pub struct Error {
 
 /// The cause of an [`Error`].
 #[derive(Debug, Clone, thiserror::Error)]
-#[non_exhaustive]
-#[expect(missing_docs, reason = "the messages say it")]
-pub enum ErrorKind {
+pub(crate) enum ErrorKind {
     /// An invalid or rejected request, or a failure of the database, the lock nodes or Redis.
     #[error(transparent)]
     Repository(#[from] RepositoryError),
@@ -66,7 +64,6 @@ pub enum ErrorKind {
         "the customer would have {} of product {product_id}, and the limit is {limit}",
         count_of(*units, "unit")
     )]
-    #[non_exhaustive]
     LimitExceeded {
         key: StockKey,
         product_id: Id,
@@ -121,8 +118,7 @@ impl Error {
     }
 
     /// The cause, with its values.
-    #[must_use]
-    pub fn kind(&self) -> &ErrorKind {
+    pub(crate) fn kind(&self) -> &ErrorKind {
         &self.kind
     }
 

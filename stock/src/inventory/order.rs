@@ -90,7 +90,7 @@ impl Inventory {
     /// # Cancel safety
     ///
     /// As with [`apply`](Self::apply), the request may still be applied.
-    pub async fn apply_order(&self, request: OrderRequest) -> Result<Answer, Error> {
+    pub(crate) async fn apply_order(&self, request: OrderRequest) -> Result<Answer, Error> {
         Ok(self.apply_order_with_lost_lines(request).await?.answer)
     }
 

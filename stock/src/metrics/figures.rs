@@ -4,12 +4,12 @@ use std::collections::HashMap;
 
 /// All metrics at one moment, by name with labels.
 #[derive(Debug, Clone, Default)]
-pub struct Figures(HashMap<String, f64>);
+pub(crate) struct Figures(HashMap<String, f64>);
 
 impl Figures {
     /// The current metrics of this process.
     #[must_use]
-    pub fn now() -> Self {
+    pub(crate) fn now() -> Self {
         Self::parse(&super::rendered())
     }
 
@@ -29,13 +29,13 @@ impl Figures {
     /// Returns a metric's value, or zero if it was never reported. Write its name and labels as
     /// Prometheus does.
     #[must_use]
-    pub fn get(&self, name: &str) -> f64 {
+    pub(crate) fn get(&self, name: &str) -> f64 {
         self.0.get(name).copied().unwrap_or_default()
     }
 
     /// The increase of a counter since `then`.
     #[must_use]
-    pub fn since(&self, then: &Self, name: &str) -> f64 {
+    pub(crate) fn since(&self, then: &Self, name: &str) -> f64 {
         self.get(name) - then.get(name)
     }
 
@@ -70,7 +70,7 @@ impl Figures {
     /// Returns a quantile of the values since `then`, interpolated between the bounds, or zero if
     /// there are no values.
     #[must_use]
-    pub fn quantile(&self, then: &Self, name: &str, part: f64) -> f64 {
+    pub(crate) fn quantile(&self, then: &Self, name: &str, part: f64) -> f64 {
         let buckets = self.buckets_since(then, name);
         let mut left = part * buckets.iter().map(|(_, count)| count).sum::<f64>();
         let mut lower = 0.0;

@@ -64,8 +64,7 @@ use crate::engine::{Job, JobResult};
 use crate::repository::error::RepositoryError;
 use crate::store::Store;
 
-pub use self::reconcile::Reconciliation;
-pub use self::redis::RefusedOrder;
+pub(crate) use self::reconcile::Reconciliation;
 
 /// Which Redis takes the orders, and how far the database may lag.
 #[derive(Debug, Clone)]

@@ -79,7 +79,7 @@ impl AppState {
             .base
             .queue
             .min(settings.base.clients - settings.base.clients / 4);
-        let inventory = Inventory::from(instance.clone());
+        let inventory = Inventory::sharing(instance.clone());
         Self {
             readiness: Readiness::new(instance),
             inventory,

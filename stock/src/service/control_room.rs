@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::current_records::CurrentRecordsCache;
 use self::nodes::NodeChecks;
-pub use self::requests::Requests;
+pub(crate) use self::requests::Requests;
 pub(super) use self::snapshot::Snapshot;
 use self::snapshot::{Batches, Cache, Lease, Operations, Writer};
 use crate::forwarding::Forwarding;

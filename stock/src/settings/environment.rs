@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
-use redlock::node::mask_urls;
+use redlock::internals::mask_urls;
 
 use super::{DEFAULT_DATABASE, ServiceSettings, Settings, Tokens};
 use crate::store::url::mask;
@@ -12,7 +12,7 @@ use crate::store::url::mask;
 /// Ignores variables without a usable value: empty ones, and those like `REDIS_PORT=tcp://…`, which
 /// Kubernetes sets for a service called `redis`. The defaults apply then.
 #[must_use]
-pub fn without_unusable_variables(command: Command) -> Command {
+pub(crate) fn without_unusable_variables(command: Command) -> Command {
     let command = with_env_vars_as_value_names(command).mut_args(|arg| {
         let value = arg
             .get_env()
@@ -57,7 +57,7 @@ fn is_empty_or_container_link(name: &OsStr, value: &OsStr) -> bool {
 
 /// A setting and its current value, for display.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Shown {
+pub(crate) struct Shown {
     /// The name of its variable.
     pub variable: String,
     /// The name of its flag.
@@ -69,7 +69,7 @@ pub struct Shown {
 }
 
 /// Returns every setting of a parsed command line, ready for display.
-pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
+pub(crate) fn shown(matches: &ArgMatches) -> Vec<Shown> {
     let command = with_env_vars_as_value_names(ServiceSettings::augment_args(Command::new("")));
     let settings = command
         .get_arguments()
@@ -135,6 +135,7 @@ impl Settings {
     }
 
     /// Reads the settings from these variables. The environment is ignored.
+    #[cfg(feature = "internals")]
     pub fn from_variables(variables: &[(&str, &str)]) -> Result<Self, clap::Error> {
         let command = with_env_vars_as_value_names(Self::augment_args(Command::new("stock")))
             .mut_args(|arg| arg.env(None::<&'static str>));

@@ -47,7 +47,8 @@ pub struct TlsFiles {
 }
 
 /// The kind of the repository.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
 pub enum RepositoryKind {
     /// Writers queue for the row in the database.
     RowLock,
@@ -59,10 +60,30 @@ pub enum RepositoryKind {
     Resident,
 }
 
+impl RepositoryKind {
+    /// Its value in `STOCK_REPOSITORY`.
+    fn name(self) -> &'static str {
+        match self {
+            Self::RowLock => "row-lock",
+            Self::Redlock => "redlock",
+            Self::Resident => "resident",
+        }
+    }
+}
+
 impl fmt::Display for RepositoryKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&choice_name(self))
+        f.write_str(self.name())
     }
+}
+
+/// Parses the name of a kind of repository. clap's `ValueEnum` would become part of the public API.
+pub(crate) fn parse_repository(text: &str) -> Result<RepositoryKind, &'static str> {
+    use RepositoryKind::{Redlock, Resident, RowLock};
+
+    let mut kinds = [RowLock, Redlock, Resident].into_iter();
+    let kind = kinds.find(|kind| kind.name() == text);
+    kind.ok_or("expected row-lock, redlock or resident")
 }
 
 /// The format of log lines.

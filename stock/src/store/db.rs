@@ -10,7 +10,7 @@ pub(super) mod row;
 pub(super) mod session;
 pub(super) mod sqlite;
 pub(super) mod statement;
-pub mod url;
+pub(crate) mod url;
 
 use std::io;
 use std::time::Duration;

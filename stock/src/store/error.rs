@@ -13,7 +13,6 @@ use crate::domain::code::Code;
 ///
 /// Nothing has changed, except after [`StoreError::Unknown`].
 #[derive(Debug, Clone, thiserror::Error)]
-#[non_exhaustive]
 pub enum StoreError {
     /// The server does not respond, or cannot work now. Try again later.
     #[error("the database is unavailable{}", file_access_advice(.0))]

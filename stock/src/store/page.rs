@@ -32,6 +32,7 @@ impl Default for PageSize {
 
 /// One page of a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Page<T> {
     /// The items, in the order of the list.
     pub items: Vec<T>,
@@ -60,7 +61,7 @@ impl<T> Page<T> {
 
 /// Selects which records a list contains.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Filter {
+pub(crate) enum Filter {
     /// Those with fewer available units than this.
     AvailableBelow(u64),
     /// Those of a variant, in all warehouses.

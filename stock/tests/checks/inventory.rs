@@ -2,6 +2,7 @@
 
 use stock::domain::operation::{Id, Operation};
 use stock::domain::request::{Change, OrderId, Request};
+use stock::internals::instance::instance_of;
 use stock::store::PageSize;
 use stock::{Inventory, NewRecord, RecordName, Selection};
 
@@ -66,7 +67,7 @@ pub(crate) async fn the_largest_ids_stay_exact(inventory: &Inventory) {
             [key]
         );
     }
-    reconciled_audit(inventory.instance().store(), key).await;
+    reconciled_audit(instance_of(&inventory).store(), key).await;
 }
 
 /// Several lines name one record, and only their order says which of them is refused.

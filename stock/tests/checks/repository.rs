@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use stock::repository::StockRepository;
-use stock::store::Store;
+use stock::internals::repository::StockRepository;
+use stock::internals::store::Store;
 
 use crate::support::backends::Backend;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, OrderId};
-use stock::repository::StockRepository;
+use stock::internals::repository::StockRepository;
 use testkit::{RedisServer, eventually};
 
 use crate::support::backends::{Backend, migrated, sim_locks};

@@ -1,9 +1,11 @@
 //! The front door with Redis, and what its lists cost a database server.
 
+use stock::internals::cache;
+use stock::internals::instance::instance_of;
+use stock::inventory::RepositoryKind;
 use stock::redis_address::RedisAddress;
-use stock::settings::RepositoryKind;
 use stock::store::PageSize;
-use stock::{Inventory, NewRecord, RecordName, Selection, cache};
+use stock::{Inventory, NewRecord, RecordName, Selection};
 use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::checks::inventory::{a_refusal_names_its_line, the_largest_ids_stay_exact};
@@ -20,8 +22,7 @@ async fn cached(backend: &Backend, redis: &RedisServer) -> Inventory {
     let builder = Inventory::builder(&backend.url).cache(address(redis));
     let inventory = builder.open().await.unwrap();
     assert!(
-        inventory
-            .instance()
+        instance_of(&inventory)
             .cache()
             .unwrap()
             .connected(PATIENCE)

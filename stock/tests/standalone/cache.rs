@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use stock::RecordName;
-use stock::cache::{Cached, Settings};
 use stock::domain::operation::{Operation, StockKey};
-use stock::domain::order::{OrderLine, OrderRequest, Verb};
 use stock::domain::request::Change;
-use stock::repository::{Level, Read, StockRepository};
+use stock::internals::cache::{Cached, Settings};
+use stock::internals::domain::{OrderLine, OrderRequest, Verb};
+use stock::internals::instance::instance_of;
+use stock::internals::repository::{Level, Read, StockRepository};
 use testkit::{PATIENCE, eventually};
 
 use crate::support::backends::Backend;
@@ -45,7 +46,7 @@ async fn a_created_record_is_found_while_an_older_read_is_under_way() {
     let inventory = open(&backend).await;
     let (key, slow) = (StockKey::new(1, 0).unwrap(), Watched::new(&backend.store));
     slow.close();
-    let cache = inventory.instance().cache().unwrap().over(slow.clone());
+    let cache = instance_of(&inventory).cache().unwrap().over(slow.clone());
     let older = tokio::spawn(async move { cache.get(key).await });
     eventually(async || slow.reads() == 1).await;
 

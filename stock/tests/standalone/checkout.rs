@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
-use stock::expiry::HoldExpiry;
+use stock::internals::expiry::HoldExpiry;
 use tokio::task::block_in_place;
 use ureq::middleware::MiddlewareNext;
 

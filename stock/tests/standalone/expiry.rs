@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use stock::domain::operation::Operation;
 use stock::domain::request::{Change, Request, RequestId};
-use stock::expiry::ExpiryReport;
-use stock::instance::{Instance, Mode};
-use stock::repository::StockRepository;
-use stock::settings::Settings;
+use stock::internals::expiry::ExpiryReport;
+use stock::internals::instance::{Instance, Mode};
+use stock::internals::repository::StockRepository;
+use stock::internals::settings::Settings;
 use stock::store::PageSize;
 use testkit::{PATIENCE, eventually};
 

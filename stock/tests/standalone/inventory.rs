@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use stock::Inventory;
 use stock::domain::request::Request;
-use stock::settings::RepositoryKind;
-use stock::{ErrorKind, Inventory};
+use stock::internals::instance::instance_of;
+use stock::inventory::RepositoryKind;
 use testkit::eventually;
 
 use crate::support::backends::{Backend, sim_locks};
@@ -50,7 +51,7 @@ async fn opening_a_database_without_tables_fails_if_migration_is_off() {
         .open()
         .await
         .unwrap_err();
-    assert!(matches!(error.kind(), ErrorKind::Open(_)));
+    assert_eq!(error.code(), "not_ready");
     let said = format!("{:#}", anyhow::Error::from(error));
     assert!(
         said.contains("shop.db") && said.contains("migrate"),
@@ -77,7 +78,7 @@ async fn an_inventory_uses_the_callers_redlock_and_does_not_close_it() {
 async fn a_dropped_inventory_leaves_no_task_holding_its_database() {
     let backend = Backend::sqlite().await;
     let inventory = open(&backend).await;
-    let store = Arc::downgrade(inventory.instance().store());
+    let store = Arc::downgrade(instance_of(&inventory).store());
     drop((inventory.clone(), inventory));
     eventually(async || store.upgrade().is_none()).await;
 }

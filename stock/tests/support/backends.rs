@@ -10,9 +10,9 @@ use redlock::{Redlock, RestartGuard, SimNode};
 use sqlx::sqlite::{SqliteConnection, SqliteRow};
 use sqlx::{AssertSqlSafe, Connection, Row};
 use stock::domain::operation::StockKey;
-use stock::repository::{Engine, StockRepository};
-use stock::settings::LEASE;
-use stock::store::{self, Access, DatabaseUrl, Store, StoreError, Writers};
+use stock::internals::repository::{Engine, StockRepository};
+use stock::internals::settings::LEASE;
+use stock::internals::store::{self, Access, DatabaseUrl, Store, StoreError, Writers};
 use tempfile::TempDir;
 use testkit::SqlDatabase;
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use stock::domain::request::RequestId;
-use stock::instance::{Instance, Mode};
-use stock::service::{BoundListener, Service};
-use stock::settings::{Settings, Tokens};
+use stock::internals::instance::{Instance, Mode};
+use stock::internals::service::{BoundListener, Service};
+use stock::internals::settings::{Settings, Tokens};
 use tempfile::TempDir;
 
 use crate::support::http::http_client;
@@ -31,7 +31,7 @@ impl Running {
         settings: &[(&'static str, &str)],
         tokens: &str,
     ) -> Self {
-        stock::metrics::install();
+        stock::internals::metrics::install();
         let folder = TempDir::new().unwrap();
         let database = format!("sqlite:{}", folder.path().join("stock.db").display());
         let base = [

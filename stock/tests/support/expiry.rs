@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, OrderId};
-use stock::expiry::HoldExpiry;
-use stock::repository::StockRepository;
+use stock::internals::expiry::HoldExpiry;
+use stock::internals::repository::StockRepository;
 use stock::store::{MAX_PAGE, PageSize};
 use testkit::eventually;
 

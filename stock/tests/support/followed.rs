@@ -8,10 +8,10 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use stock::domain::operation::{Operation, Quantity, StockKey};
-use stock::domain::record::RowWrite;
 use stock::domain::request::{Change, RequestId};
-use stock::settings::RepositoryKind;
-use stock::store::{self, Access, Transaction};
+use stock::internals::domain::RowWrite;
+use stock::internals::store::{self, Access, Transaction};
+use stock::inventory::RepositoryKind;
 
 use crate::support::backends::Backend;
 use crate::support::changes::{add, after, changes};

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use redlock::Redlock;
 use stock::domain::operation::StockKey;
-use stock::repository::Resident;
-use stock::repository::resident::ResidentConfig;
-use stock::settings::RepositoryKind;
+use stock::internals::repository::Resident;
+use stock::internals::repository::ResidentConfig;
+use stock::inventory::RepositoryKind;
 use testkit::{RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, sim_locks};

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use reqwest::{Method, RequestBuilder, Response};
 use serde_json::{Value, json};
 use stock::domain::request::RequestId;
-use stock::instance::{Instance, Mode};
-use stock::service::{BoundListener, Service};
-use stock::settings::{Settings, Tokens};
+use stock::internals::instance::{Instance, Mode};
+use stock::internals::service::{BoundListener, Service};
+use stock::internals::settings::{Settings, Tokens};
 use tempfile::TempDir;
 use testkit::PATIENCE;
 
@@ -66,7 +66,7 @@ impl Running {
 
     /// A demo, which has every route, with these `STOCK_TOKENS`.
     pub(crate) async fn with_tokens(tokens: &str) -> Self {
-        stock::metrics::install();
+        stock::internals::metrics::install();
         let folder = TempDir::new().unwrap();
         let mut config = config(&[("DATABASE_URL", &database(&folder))]);
         config.bind = ([127, 0, 0, 1], 0).into();
@@ -97,7 +97,7 @@ pub(crate) fn config(variables: &[(&str, &str)]) -> Settings {
 }
 
 pub(crate) async fn open(config: &Settings, mode: Mode) -> (Service, Arc<Instance>) {
-    stock::metrics::install();
+    stock::internals::metrics::install();
     let place = BoundListener::take(config).await.unwrap();
     let instance = Arc::new(Instance::open(config, mode).await.unwrap());
     (place.open(instance.clone(), mode), instance)

@@ -8,9 +8,9 @@ use stock::domain::operation::StockKey;
 use stock::domain::record::StockRecord;
 use stock::domain::request::Request;
 use stock::domain::unit_of_work::Answer;
-use stock::repository::RepositoryError;
-use stock::repository::{BoxFuture, Job, JobResult, Resident, StockRepository};
-use stock::store::Store;
+use stock::internals::repository::RepositoryError;
+use stock::internals::repository::{BoxFuture, Job, JobResult, Resident, StockRepository};
+use stock::internals::store::Store;
 
 #[derive(Debug)]
 pub(crate) struct Settled(pub(crate) Arc<Resident>);

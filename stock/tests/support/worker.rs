@@ -10,8 +10,8 @@ use nix::sys::signal::SIGSTOP;
 use redlock::{Redlock, RestartGuard};
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request};
-use stock::repository::{Engine, StockRepository};
-use stock::store::{self, Access};
+use stock::internals::repository::{Engine, StockRepository};
+use stock::internals::store::{self, Access};
 use testkit::{Child, PATIENCE, RedisServer};
 use tokio::io::{AsyncBufReadExt, BufReader};
 

@@ -7,7 +7,7 @@ mod stub;
 mod views;
 
 use serde_json::{Value, json};
-use stock::instance::Mode;
+use stock::internals::instance::Mode;
 use testkit::PATIENCE;
 
 use crate::support::browser::Browser;

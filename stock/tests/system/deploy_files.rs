@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::json;
-use stock::settings::LEASE;
+use stock::internals::settings::LEASE;
 use testkit::{RedisServer, eventually};
 
 use crate::support::own_process::own_process;
@@ -178,7 +178,10 @@ fn the_kubernetes_manifest_makes_only_tmp_writable_for_an_instance() {
 /// Checks that a token can read the metrics of a service with these `STOCK_TOKENS`, and change
 /// nothing.
 async fn assert_only_monitors(token: &str, tokens: &str) {
-    assert!(token.len() >= stock::settings::SHORTEST_TOKEN, "{token}");
+    assert!(
+        token.len() >= stock::internals::settings::SHORTEST_TOKEN,
+        "{token}"
+    );
     let service = Service::start(&[("STOCK_TOKENS", tokens)]).await;
     let prometheus = Client::new(service.url()).with_token(token);
     assert_eq!(prometheus.get("/metrics").await.status, 200);

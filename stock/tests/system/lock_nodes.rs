@@ -1,7 +1,7 @@
 //! Sentinels and a cluster as the only lock node, with the default restart guard.
 
-use stock::settings::LEASE;
-use stock::store::LockNodes;
+use stock::internals::settings::LEASE;
+use stock::internals::store::LockNodes;
 use testkit::{Port, RedisCluster, RedisServer, SentinelGroup, SqlDatabase, eventually};
 
 use crate::support::backends::Backend;

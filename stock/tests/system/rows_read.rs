@@ -5,11 +5,11 @@ mod tables;
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
-use stock::expiry::HoldExpiry;
-use stock::instance::{Instance, Mode};
-use stock::settings::Settings;
+use stock::Selection;
+use stock::internals::expiry::HoldExpiry;
+use stock::internals::instance::{Instance, Mode, inventory_owning};
+use stock::internals::settings::Settings;
 use stock::store::PageSize;
-use stock::{Inventory, Selection};
 
 use self::tables::Tables;
 use crate::support::own_process::own_process;
@@ -183,7 +183,7 @@ async fn running_out(jobs: &mut Jobs, client: &Client, settings: &Settings) {
         request_timeout: Duration::ZERO,
         ..settings.clone()
     };
-    let hurried = Inventory::from(Instance::open(&hurried, Mode::Service).await.unwrap());
+    let hurried = inventory_owning(Instance::open(&hurried, Mode::Service).await.unwrap());
     for (warehouse, expected) in [(None, vec![last]), (Some(0), vec![]), (Some(9), vec![last])] {
         let mut path = "/v1/stocks?available_below=5".to_owned();
         let mut selection = Selection::available_below(5);

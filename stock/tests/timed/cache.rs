@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use stock::cache::Settings;
 use stock::domain::operation::{Id, StockKey};
-use stock::domain::unit_of_work::Rejection;
-use stock::repository::RepositoryError;
-use stock::repository::StockRepository;
+use stock::internals::cache::Settings;
+use stock::internals::domain::Rejection;
+use stock::internals::repository::RepositoryError;
+use stock::internals::repository::StockRepository;
 use testkit::{RedisServer, eventually};
 
 use crate::support::backends::Backend;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use stock::instance::Mode;
+use stock::internals::instance::Mode;
 use testkit::{PATIENCE, RedisServer};
 
 use crate::support::browser::Browser;

@@ -13,9 +13,9 @@ use nix::sys::signal::{Signal, raise};
 use redlock::{Redlock, RestartGuard};
 use stock::domain::operation::StockKey;
 use stock::domain::unit_of_work;
-use stock::repository::RepositoryError;
-use stock::repository::{Engine, StockRepository};
-use stock::store::{self, Access, Writers};
+use stock::internals::repository::RepositoryError;
+use stock::internals::repository::{Engine, StockRepository};
+use stock::internals::store::{self, Access, Writers};
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 pub(crate) use self::orders::{

@@ -7,12 +7,10 @@ use super::Lines;
 use crate::command::package;
 
 /// Crates whose types or globals a program shares with ours. It needs the same major version.
-const PUBLIC: [&str; 7] = [
-    "anyhow", "axum", "clap", "metrics", "redis", "sqlx", "tokio",
-];
+const PUBLIC: [&str; 3] = ["metrics", "redis", "tokio"];
 
 /// Features that are only for our tests.
-const FOR_TESTS: [&str; 2] = ["failpoints", "server-tests"];
+const FOR_TESTS: [&str; 3] = ["failpoints", "internals", "server-tests"];
 
 /// The lines of the crate `name`.
 pub(super) fn lines(name: &str) -> anyhow::Result<Lines> {

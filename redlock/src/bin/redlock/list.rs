@@ -1,6 +1,6 @@
 //! `redlock list`: shows the locks that are held.
 
-use redlock::node::holder_in_words;
+use redlock::internals::holder_in_words;
 use redlock::{ListError, ListedLock, Listing};
 use serde_json::{Value, json};
 

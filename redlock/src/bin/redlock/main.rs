@@ -137,7 +137,7 @@ fn redact_secrets(error: &clap::Error, message: &str) -> String {
     }
     let message = match error.get(ContextKind::InvalidArg).map(ToString::to_string) {
         Some(text) if error.kind() == ErrorKind::UnknownArgument => {
-            redlock::node::mask_argument(message, &text)
+            redlock::internals::mask_argument(message, &text)
         }
         _ => message.to_owned(),
     };

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use redlock::RestartGuard;
-use redlock::protocol::DEFAULT_TTL;
+use redlock::internals::DEFAULT_TTL;
 
 pub(crate) use self::values::{
     Wait, format_excessive_time, format_flag_time, parse_restart_guard, parse_time,

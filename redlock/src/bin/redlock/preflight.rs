@@ -1,7 +1,7 @@
 //! `redlock preflight`: shows the state of every node, and whether it votes.
 
-use redlock::node::{NodeInfo, Role};
 use redlock::{Cause, NodePreflight, Preflight};
+use redlock::{NodeInfo, Role};
 use serde_json::{Value, json};
 
 use crate::options;

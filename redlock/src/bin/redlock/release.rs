@@ -6,7 +6,7 @@
 mod node;
 
 use futures_util::future::join_all;
-use redlock::node::join_reasons;
+use redlock::internals::join_reasons;
 use redlock::{Inspection, NodeState, Redlock};
 use serde_json::{Value, json};
 

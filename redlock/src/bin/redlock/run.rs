@@ -14,7 +14,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use redlock::protocol::DEFAULT_REMEMBER_TOKENS;
+use redlock::internals::DEFAULT_REMEMBER_TOKENS;
 use redlock::{Guard, Redlock, ReleaseError};
 use serde_json::json;
 use tokio::time::{sleep, timeout};

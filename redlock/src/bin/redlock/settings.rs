@@ -4,7 +4,7 @@ use std::env::{self, VarError};
 use std::path::Path;
 
 use redis::{ClientTlsConfig, TlsCertificates};
-use redlock::node::{TlsFiles, has_tls, mask_urls, split_urls};
+use redlock::internals::{TlsFiles, has_tls, mask_urls, split_urls};
 use redlock::{Builder, ConfigError, Node as _, RedisNode, Redlock, RestartGuard};
 
 use crate::options::{

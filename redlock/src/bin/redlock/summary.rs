@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use futures_util::future::join_all;
-use redlock::node::join_failures;
+use redlock::internals::join_failures;
 use redlock::{Cause, Inspection, LockState, MAX_ANY_NAMES, Redlock};
 
 use crate::output::{self, FatalError};

@@ -1,8 +1,8 @@
 //! Held leases on nodes that refuse writes.
 
 use redlock::RedisNode;
-use redlock::node::Request;
-use redlock::node::suite::ask;
+use redlock::internals::Request;
+use redlock::internals::ask;
 use testkit::{PATIENCE, RedisServer, Reply};
 
 use crate::support::full_node::serves_held_leases_when_full;

@@ -5,8 +5,8 @@ mod long_counters;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use redlock::node::suite::ask;
-use redlock::node::{Claim, Reply, Request};
+use redlock::internals::ask;
+use redlock::internals::{Claim, Reply, Request};
 use redlock::{FencingToken, RedisNode};
 use testkit::{RedisServer, eventually};
 

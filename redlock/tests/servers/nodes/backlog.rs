@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use redlock::node::suite::ask;
-use redlock::node::{Claim, Request};
+use redlock::internals::ask;
+use redlock::internals::{Claim, Request};
 use redlock::{Cause, FencingToken, RedisNode};
 use testkit::{PATIENCE, RedisServer};
 

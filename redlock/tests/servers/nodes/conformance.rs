@@ -1,7 +1,7 @@
 //! Every kind of node passes the same tests.
 
-use redlock::node::suite::conformance;
-use redlock::node::{Peers, Request, Responder};
+use redlock::internals::conformance;
+use redlock::internals::{Peers, Request, Responder};
 use redlock::{Cause, LockError, Node, RedisNode, Redlock};
 use testkit::{RedisServer, Reply};
 

@@ -1,7 +1,7 @@
 //! Servers that lack commands, as proxies do.
 
-use redlock::node::Request;
-use redlock::node::suite::ask;
+use redlock::internals::Request;
+use redlock::internals::ask;
 use redlock::{Node as _, RedisNode};
 use testkit::RedisServer;
 

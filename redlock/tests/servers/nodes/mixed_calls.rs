@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use redlock::node::suite::ask;
-use redlock::node::{Claim, NodeError, Reply, Request};
+use redlock::internals::ask;
+use redlock::internals::{Claim, NodeError, Reply, Request};
 use redlock::{Cause, FencingToken, RedisNode, SimNode};
 use testkit::RedisServer;
 

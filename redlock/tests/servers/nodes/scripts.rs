@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use redlock::node::suite::ask;
-use redlock::node::{Claim, Reply, Request};
+use redlock::internals::ask;
+use redlock::internals::{Claim, Reply, Request};
 use redlock::{Cause, FencingToken, RedisNode};
 use testkit::{PATIENCE, RedisServer};
 
@@ -280,7 +280,7 @@ async fn outcome_of(
     command(server, &["SET", "timer", "", "EX", "50"]).await;
     let keys = [&KEYS[..words.len()], &KEYS[2..]].concat();
     let count = keys.len().to_string();
-    let start = ["EVAL", redlock::node::script(), &count];
+    let start = ["EVAL", redlock::internals::script(), &count];
     let plan = [&plan[..1], &[use_of_floor], &plan[1..]].concat();
     let answer = command(server, &[&start[..], &keys, &plan, words].concat()).await;
     let mut outcome = format!("{answer:?}");

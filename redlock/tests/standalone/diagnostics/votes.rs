@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use redlock::{Redlock, Votes};
+use redlock::Redlock;
+use redlock::internals::Votes;
 use tokio::time::sleep;
 
 use crate::support::SECOND;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use redlock::node::{Peers, Request, Responder};
+use redlock::internals::{Peers, Request, Responder};
 use redlock::{Guard, LossReason, Node, Redlock, SimNetwork, SimNode};
 use tokio::time::sleep;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use redlock::node::{Peers, Request, Responder};
+use redlock::internals::{Peers, Request, Responder};
 use redlock::{LossReason, Node, Redlock, RestartGuard, SimNode};
 use testkit::PATIENCE;
 

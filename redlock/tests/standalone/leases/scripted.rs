@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use redlock::node::suite::ask;
-use redlock::node::{Peers, Request, Responder};
+use redlock::internals::ask;
+use redlock::internals::{Peers, Request, Responder};
 use redlock::{Builder, Node, Redlock, SimNode};
 use tokio::sync::watch;
 

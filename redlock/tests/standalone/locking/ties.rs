@@ -4,7 +4,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_ok};
-use redlock::node::{ConnectionState, NodeStatus, Peers, Reply, Request, Responder, Subscriber};
+use redlock::internals::{
+    ConnectionState, NodeStatus, Peers, Reply, Request, Responder, Subscriber,
+};
 use redlock::{Builder, LockError, Node, Redlock, SimNetwork, SimNode};
 use tokio::time::{Instant, sleep};
 

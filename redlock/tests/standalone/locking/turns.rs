@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use redlock::node::{NodeStatus, Peers, Request, Responder, Subscriber};
+use redlock::internals::{NodeStatus, Peers, Request, Responder, Subscriber};
 use redlock::{Node, Redlock, SimNetwork, SimNode};
 use tokio::time::sleep;
 

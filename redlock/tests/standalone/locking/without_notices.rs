@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use redlock::node::{Peers, Request, Responder};
+use redlock::internals::{Peers, Request, Responder};
 use redlock::{Node, Redlock, SimNode};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};

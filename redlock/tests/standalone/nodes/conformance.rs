@@ -1,7 +1,8 @@
 //! Simulated nodes pass the tests of nodes, and an application can write a node of its own.
 
-use redlock::node::suite::conformance;
-use redlock::node::{KeyState, NodeError, NodeInfo, Peers, Reply, Request, Responder};
+use redlock::NodeInfo;
+use redlock::internals::conformance;
+use redlock::internals::{KeyState, NodeError, Peers, Reply, Request, Responder};
 use redlock::{Cause, Node, Redlock, SimNetwork, SimNode};
 
 use crate::support::millis;

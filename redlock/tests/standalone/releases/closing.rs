@@ -1,6 +1,6 @@
 //! `close`, and the drop of a manager, wait for the releases that nodes still need.
 
-use redlock::node::{NodeStatus, Peers, Request, Responder};
+use redlock::internals::{NodeStatus, Peers, Request, Responder};
 use redlock::{Node, Redlock, RestartGuard, SimNetwork, SimNode};
 use tracing::Level;
 

@@ -77,7 +77,7 @@ async fn run(server: &RedisServer, request: &str, route: Route) -> String {
     let words = Vec::from_iter(request.split(' ').map(expand));
     let (floor, terms, values) = (&*words[0], words[1..7].join(" "), &words[7..]);
     let padded_terms = terms.replacen(' ', " 0", 1);
-    let mut call = vec!["EVAL", redlock::node::script()];
+    let mut call = vec!["EVAL", redlock::internals::script()];
     if words[2] == "1" {
         call.extend(["5", "a", "a#", "mark", "floor", "timer"]);
     } else {

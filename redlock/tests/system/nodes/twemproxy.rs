@@ -216,7 +216,7 @@ async fn errors_name_sharding_if_servers_behind_twemproxy_lack_the_script_and_no
     for error in errors {
         assert!(error.to_string().contains("proxy that shards"), "{error}");
     }
-    let hash = redis::Script::new(redlock::node::script())
+    let hash = redis::Script::new(redlock::internals::script())
         .get_hash()
         .to_owned();
     let mut with_script = 0;

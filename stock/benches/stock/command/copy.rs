@@ -27,7 +27,7 @@ pub(super) async fn measure(database: &Database, entries: u64) -> anyhow::Result
 
 /// Request ids are random, so that the database cannot just append to its index.
 async fn write_shop(url: &str, entries: u64) -> anyhow::Result<()> {
-    let store = stock::store::open(&url.parse()?).await?;
+    let store = stock::internals::store::open(&url.parse()?).await?;
     store.migrate().await?;
     store.close().await;
     let records = entries.div_ceil(ENTRIES_OF_RECORD);

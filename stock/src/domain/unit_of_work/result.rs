@@ -12,8 +12,7 @@ use crate::domain::request::{OrderId, RequestId};
 
 /// Why a request was not applied. Nothing has changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-#[expect(missing_docs, reason = "the messages say it")]
+#[allow(missing_docs, reason = "the messages say it")]
 pub enum Rejection {
     #[error("there is no record of {key}")]
     NotFound { key: StockKey },
@@ -60,10 +59,8 @@ pub enum Rejection {
         "order {order_id} was first locked with a different customer, or with none; to change the \
          customer, move the units to a new order (see \"Merging carts\" in docs/recipes.md)"
     )]
-    #[non_exhaustive]
     OtherCustomer { order_id: OrderId },
     #[error("order {order_id} was never locked, or was pruned")]
-    #[non_exhaustive]
     UnknownOrder { order_id: OrderId },
 }
 

@@ -10,7 +10,6 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::unit_of_work::Answer;
 use crate::inventory::ErrorKind;
-use crate::repository::RepositoryError;
 
 /// The maximum number of records whose use is tracked.
 const MAX_TRACKED_RECORDS: usize = 1_024;
@@ -40,14 +39,6 @@ impl Requests {
     }
 
     /// Reports the outcome of a request that took this long.
-    pub fn answered(&self, answer: &Result<Answer, RepositoryError>, took: Duration) {
-        match answer {
-            Ok(answer) => self.record_outcome_and_latency(Ok(answer), took),
-            Err(error) => self.record_outcome_and_latency(Err(&error.clone().into()), took),
-        }
-    }
-
-    /// Like [`answered`](Self::answered), for requests to the inventory.
     pub(crate) fn record_outcome_and_latency(
         &self,
         answer: Result<&Answer, &ErrorKind>,

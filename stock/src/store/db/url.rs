@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use percent_encoding::percent_decode_str;
-use redlock::node::mask_urls;
+use redlock::internals::mask_urls;
 use sqlx::ConnectOptions as _;
 use sqlx::mysql::MySqlConnectOptions;
 use url::Url;
@@ -13,7 +13,7 @@ use url::Url;
 use crate::store::StoreError;
 
 /// The allowed forms of a database URL, for error messages.
-pub const ALLOWED: &str =
+pub(crate) const ALLOWED: &str =
     "mysql://user:password@host:port/database, mariadb://… or sqlite:path/to/file";
 
 /// Advice for a user or a password with characters that separate the parts of a URL.
@@ -163,7 +163,7 @@ pub struct InvalidDatabaseUrl {
 /// is not a number counts as one. Of a command line or a connection string, at most a host is
 /// shown.
 #[must_use]
-pub fn mask(text: &str) -> String {
+pub(crate) fn mask(text: &str) -> String {
     if text.starts_with("sqlite:") {
         // The question mark in a canonical Windows path does not start the parameters.
         return mask_url(&text.replacen(r"\\?\", "", 1));

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use macro_rules_attribute::apply;
 use stock::domain::operation::{Operation, StockKey};
-use stock::domain::record::RowWrite;
 use stock::domain::request::{Change, RequestId};
-use stock::domain::unit_of_work::Changed;
+use stock::internals::domain::{Changed, RowWrite};
 
 use super::on_every_database;
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
@@ -191,7 +190,7 @@ async fn the_audit_detects_a_fencing_token_out_of_order(backend: &Backend) {
         key.variant_id
     );
     backend.run_sql(&sql).await;
-    let audit = stock::store::audit(backend.store.as_ref(), key)
+    let audit = stock::internals::store::audit(backend.store.as_ref(), key)
         .await
         .unwrap()
         .unwrap();

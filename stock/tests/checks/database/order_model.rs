@@ -13,7 +13,7 @@ use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 use stock::domain::operation::StockKey;
-use stock::expiry::HoldExpiry;
+use stock::internals::expiry::HoldExpiry;
 use testkit::eventually;
 
 use self::model::{Key, Line, Model, WAREHOUSES, product_of};

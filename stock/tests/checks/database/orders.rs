@@ -5,10 +5,10 @@ use std::time::{Duration, SystemTime};
 
 use macro_rules_attribute::apply;
 use serde_json::{Value, json};
-use stock::domain::order::{OrderRequest, Verb};
-use stock::expiry::HoldExpiry;
+use stock::internals::domain::{OrderRequest, Verb};
+use stock::internals::expiry::HoldExpiry;
 use stock::store::PageSize;
-use stock::{ErrorKind, Inventory, Line, NewRecord, RecordName};
+use stock::{Inventory, Line, NewRecord, RecordName};
 use testkit::eventually;
 
 use super::on_every_database;
@@ -114,17 +114,9 @@ async fn an_order_is_pruned_whole_and_then_no_longer_counts_towards_customer_lim
     let next = inventory.order("2");
     let next = || next.lock([Line::new("A", 1).limit(1)]).customer("ann");
     let error = next().await.unwrap_err();
-    assert!(
-        matches!(
-            error.kind(),
-            ErrorKind::LimitExceeded {
-                limit: 1,
-                units: 2,
-                ..
-            }
-        ),
-        "{error}"
-    );
+    let message = error.to_string();
+    assert!(message.contains("would have 2 units"), "{message}");
+    assert!(message.contains("the limit is 1"), "{message}");
     assert_eq!(
         (error.code().name(), error.line()),
         ("insufficient_stock", Some(1))

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use macro_rules_attribute::apply;
-use stock::inventory::{Error, ErrorKind, Line};
+use stock::inventory::{Error, Line};
 use stock::{Inventory, RecordName};
 
 use super::on_every_database;
@@ -28,10 +28,11 @@ async fn buy(
 
 #[track_caller]
 fn assert_exceeds_limit<T: std::fmt::Debug>(outcome: Result<T, Error>) {
-    match outcome.unwrap_err().kind() {
-        ErrorKind::LimitExceeded { product_id, .. } => assert_eq!(product_id.get(), 7),
-        other => panic!("{other}"),
-    }
+    let error = outcome.unwrap_err();
+    assert!(
+        error.to_string().contains("of product 7, and the limit"),
+        "{error}"
+    );
 }
 
 #[apply(on_every_database)]
@@ -82,6 +83,8 @@ async fn purchases_and_limits_follow_a_variant_to_its_new_product(backend: &Back
     order.reserve().await.unwrap();
 
     let key = inventory.key("M").await.unwrap();
-    let audit = stock::store::audit(&backend.store, key).await.unwrap();
+    let audit = stock::internals::store::audit(&backend.store, key)
+        .await
+        .unwrap();
     audit.unwrap().reconcile().unwrap();
 }

@@ -6,10 +6,10 @@ use std::time::{Duration, SystemTime};
 
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
 use stock::domain::operation::StockKey;
-use stock::domain::order::{OrderLine, OrderRequest, Verb};
 use stock::domain::request::OrderId;
 use stock::domain::unit_of_work::Answer;
-use stock::repository::RepositoryError;
+use stock::internals::domain::{OrderLine, OrderRequest, Verb};
+use stock::internals::repository::RepositoryError;
 use stock::store::PageSize;
 use testkit::eventually;
 

@@ -3,8 +3,8 @@
 use macro_rules_attribute::apply;
 use stock::domain::operation::{Id, MAX_INTEGER, Operation, StockKey};
 use stock::domain::request::{Change, Request, RequestId};
-use stock::repository::StockRepository;
-use stock::store::{Creation, PageSize};
+use stock::internals::repository::StockRepository;
+use stock::internals::store::{Creation, PageSize};
 
 use super::on_every_database;
 use crate::support::backends::{Backend, sim_locks};

@@ -5,8 +5,8 @@ use std::time::Duration;
 use macro_rules_attribute::apply;
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, OrderId, Request, RequestId};
-use stock::domain::unit_of_work::UnitOfWork;
-use stock::store::{self, PageSize};
+use stock::internals::domain::UnitOfWork;
+use stock::internals::store::{self, PageSize};
 
 use super::on_every_database;
 use crate::support::backends::Backend;

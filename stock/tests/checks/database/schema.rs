@@ -5,8 +5,8 @@ use std::path::Path;
 use macro_rules_attribute::apply;
 use sha2::{Digest as _, Sha384};
 use sqlx::migrate::{Migration, Migrator};
-use stock::repository::{Engine, StockRepository};
-use stock::store::{self, StoreError};
+use stock::internals::repository::{Engine, StockRepository};
+use stock::internals::store::{self, StoreError};
 
 use super::on_every_database;
 use crate::support::backends::{Backend, migrated};

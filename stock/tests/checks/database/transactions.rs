@@ -2,11 +2,10 @@
 
 use macro_rules_attribute::apply;
 use stock::domain::operation::Operation;
-use stock::domain::record::{RowWrite, StockRow};
 use stock::domain::request::{Change, OrderId, Request, RequestId};
-use stock::domain::unit_of_work::UnitOfWork;
-use stock::repository::Engine;
-use stock::store::StoreError;
+use stock::internals::domain::{RowWrite, StockRow, UnitOfWork};
+use stock::internals::repository::Engine;
+use stock::internals::store::StoreError;
 
 use super::on_every_database;
 use crate::support::backends::Backend;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use macro_rules_attribute::apply;
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, MAX_CHANGES, Request, RequestId};
-use stock::repository::RepositoryError;
-use stock::repository::StockRepository;
+use stock::internals::repository::RepositoryError;
+use stock::internals::repository::StockRepository;
 use stock::store::PageSize;
 
 use super::{Subject, TIME_LIMIT, on_concurrent_repositories, on_every_repository};

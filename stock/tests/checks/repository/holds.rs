@@ -6,8 +6,8 @@ use macro_rules_attribute::apply;
 use stock::domain::hold::{Held, Hold, HoldState};
 use stock::domain::operation::Operation;
 use stock::domain::request::{Change, OrderId};
-use stock::repository::StockRepository;
-use stock::store::{PageSize, Store};
+use stock::internals::repository::StockRepository;
+use stock::internals::store::{PageSize, Store};
 use testkit::eventually;
 
 use super::{Subject, on_every_repository};

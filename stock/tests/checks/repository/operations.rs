@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use macro_rules_attribute::apply;
-use stock::domain::log::Audit;
 use stock::domain::operation::{Id, Operation, StockKey};
 use stock::domain::record::StockRecord;
 use stock::domain::request::Change;
-use stock::domain::unit_of_work::Rejection;
-use stock::repository::RepositoryError;
-use stock::repository::StockRepository;
-use stock::store::Creation;
+use stock::internals::domain::{Audit, Rejection};
+use stock::internals::repository::RepositoryError;
+use stock::internals::repository::StockRepository;
+use stock::internals::store::Creation;
 
 use super::{Subject, TIME_LIMIT, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{fresh_key, make, quantity, reconciled_audit};

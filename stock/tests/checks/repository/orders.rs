@@ -8,12 +8,12 @@ use std::sync::{Arc, Mutex};
 use macro_rules_attribute::apply;
 use stock::domain::hold::{Held, Hold};
 use stock::domain::operation::{Operation, StockKey};
-use stock::domain::order::{OrderRequest, Verb};
 use stock::domain::request::{Change, OrderId};
 use stock::domain::unit_of_work::Answer;
-use stock::repository::RepositoryError;
-use stock::repository::{BoxFuture, Job, JobResult, StockRepository};
-use stock::store::{PageSize, Store};
+use stock::internals::domain::{OrderRequest, Verb};
+use stock::internals::repository::RepositoryError;
+use stock::internals::repository::{BoxFuture, Job, JobResult, StockRepository};
+use stock::internals::store::{PageSize, Store};
 
 use super::{Subject, on_every_repository};
 use crate::support::records::{

@@ -1,6 +1,6 @@
 //! The cache is cleared, for example after a restore of the database.
 
-use stock::cache::{self, Settings};
+use stock::internals::cache::{self, Settings};
 use testkit::{Mode, PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::Backend;

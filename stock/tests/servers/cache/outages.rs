@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stock::cache::Settings;
+use stock::internals::cache::Settings;
 use testkit::{Mode, PATIENCE, RedisServer, Restart, eventually};
 
 use crate::support::backends::Backend;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use metrics_exporter_prometheus::PrometheusBuilder;
-use stock::cache::Warmed;
 use stock::domain::operation::{Id, Operation};
 use stock::domain::request::{Change, Request, RequestId};
-use stock::repository::{Level, StockRepository};
+use stock::internals::cache::Warmed;
+use stock::internals::repository::{Level, StockRepository};
 use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::Backend;

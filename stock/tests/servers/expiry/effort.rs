@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use stock::domain::operation::StockKey;
 use stock::domain::request::Request;
-use stock::expiry::{ExpiryReport, HoldExpiry};
-use stock::repository::Engine;
-use stock::store::Access;
+use stock::internals::expiry::{ExpiryReport, HoldExpiry};
+use stock::internals::repository::Engine;
+use stock::internals::store::Access;
 use testkit::eventually;
 
 use crate::support::backends::{Backend, leased_with};
@@ -38,7 +38,7 @@ async fn expired_holds(backend: &Backend, keys: &[StockKey], each: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_expired_holds_of_a_record_are_unlocked_in_one_transaction() {
     own_process!();
-    stock::metrics::install();
+    stock::internals::metrics::install();
     let backend = Backend::mariadb().await;
     let keys = make_many(backend.row_lock().as_ref(), 2, 100).await;
     expired_holds(&backend, &keys, 40).await;

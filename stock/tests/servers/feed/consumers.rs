@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use stock::domain::operation::{Operation, Quantity, StockKey};
 use stock::domain::request::Change;
-use stock::settings::RepositoryKind;
+use stock::inventory::RepositoryKind;
 use testkit::{Mode, PATIENCE, SqlServer};
 
 use crate::support::backends::Backend;

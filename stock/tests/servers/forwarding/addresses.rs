@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, TcpListener};
 
-use stock::instance::Mode;
+use stock::internals::instance::Mode;
 
 use crate::support::service::{config, open};
 use crate::support::shop::{ADMIN, Shop};

@@ -9,7 +9,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use stock::domain::operation::StockKey;
 use stock::domain::request::RequestId;
-use stock::repository::{Engine, StockRepository};
+use stock::internals::repository::{Engine, StockRepository};
 use tokio::task::JoinSet;
 
 use crate::support::backends::{Backend, leased, locks_on, sim_nodes};

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request};
-use stock::domain::unit_of_work::Rejection;
-use stock::repository::RepositoryError;
-use stock::repository::{Engine, StockRepository};
+use stock::internals::domain::Rejection;
+use stock::internals::repository::RepositoryError;
+use stock::internals::repository::{Engine, StockRepository};
 
 use crate::support::backends::{Backend, leased, locks_on, migrated, sim_locks, sim_nodes};
 use crate::support::figures::figure;
@@ -19,7 +19,7 @@ const CLIENTS: usize = 32;
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_requests_are_combined_into_few_transactions() {
     own_process!();
-    stock::metrics::install();
+    stock::internals::metrics::install();
     let backend = Backend::mariadb().await;
     let repository = Engine::redlock(backend.leased.clone(), sim_locks());
     let key = records::make(&repository, 1_000_000).await;
@@ -203,7 +203,7 @@ async fn restarting_redlock_and_row_lock_instances_never_oversell_on_mariadb() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_is_not_starved_by_transactions_that_lock_its_row_and_roll_back() {
     own_process!();
-    stock::metrics::install();
+    stock::internals::metrics::install();
     let backend = Backend::mariadb().await;
     let repository = Engine::redlock(backend.leased.clone(), sim_locks())
         .with_queue_timeout(Duration::from_secs(10));

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use rand::RngExt as _;
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request, RequestId};
-use stock::repository::{Engine, StockRepository};
-use stock::store::{self, Access, Store, Writers};
+use stock::internals::repository::{Engine, StockRepository};
+use stock::internals::store::{self, Access, Store, Writers};
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records;
@@ -33,7 +33,10 @@ async fn lock_for_a_while(
                 assert!(!answer.replayed, "it was asked for once");
                 locked += 1;
             }
-            Err(stock::repository::RepositoryError::OutcomeUnknown { request_id, .. }) => {
+            Err(stock::internals::repository::RepositoryError::OutcomeUnknown {
+                request_id,
+                ..
+            }) => {
                 unknown.push(request_id);
             }
             // After these errors, nothing has changed.

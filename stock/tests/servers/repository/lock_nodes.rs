@@ -6,7 +6,7 @@ use redlock::{Redlock, RestartGuard};
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use stock::domain::operation::Operation;
 use stock::domain::request::{Change, Request};
-use stock::repository::{Engine, StockRepository};
+use stock::internals::repository::{Engine, StockRepository};
 use testkit::{PATIENCE, RedisServer, Restart, eventually};
 
 use crate::support::backends::{Backend, lock_builder, locks};
@@ -41,7 +41,7 @@ async fn changes_continue_without_a_quorum_and_take_leases_again_when_it_returns
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_whose_lease_expired_before_commit_is_logged_without_a_fencing_token() {
     own_process!();
-    stock::metrics::install();
+    stock::internals::metrics::install();
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::mariadb());
     let nodes = nodes.unwrap();
     let short = Redlock::builder()

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request, RequestId};
 use stock::domain::unit_of_work::Answer;
-use stock::repository::{Engine, StockRepository};
-use stock::store;
+use stock::internals::repository::{Engine, StockRepository};
+use stock::internals::store;
 use testkit::{Mode, Proxy, eventually};
 
 use crate::support::backends::{Backend, leased, sim_locks};

@@ -1,6 +1,6 @@
 //! Clients that repeat their requests, beside other clients.
 
-use stock::repository::StockRepository;
+use stock::internals::repository::StockRepository;
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records::{self, basket};

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use stock::domain::order::{OrderLine, OrderRequest, Verb};
-use stock::repository::{Engine, StockRepository as _};
+use stock::internals::domain::{OrderLine, OrderRequest, Verb};
+use stock::internals::repository::{Engine, StockRepository as _};
 use stock::{Inventory, Line, NewRecord, RecordName};
 use testkit::{Delivery, Direction, Mode, Proxy};
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use stock::domain::log::Discrepancy;
-use stock::store;
+use stock::internals::domain::Discrepancy;
+use stock::internals::store;
 use testkit::RedisServer;
 
 use crate::support::backends::Backend;

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use stock::domain::operation::StockKey;
 use stock::domain::request::Request;
-use stock::repository::{Engine, StockRepository};
-use stock::store::Access;
+use stock::internals::repository::{Engine, StockRepository};
+use stock::internals::store::Access;
 use testkit::{Mode, PATIENCE, eventually};
 use tokio::task::JoinSet;
 
@@ -81,7 +81,7 @@ pub(crate) async fn make(repository: &Engine, records: usize) -> Vec<StockKey> {
 #[tokio::test(flavor = "multi_thread")]
 async fn attempts_on_a_stuck_row_of_a_distant_database_leave_time_for_other_requests() {
     own_process!();
-    stock::metrics::install();
+    stock::internals::metrics::install();
     let backend = Backend::mariadb().await;
     let (proxy, url) = backend.proxy().await;
     let store = leased(&url).await;
@@ -107,7 +107,7 @@ async fn attempts_on_a_stuck_row_of_a_distant_database_leave_time_for_other_requ
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stuck_row_does_not_occupy_the_only_write_connection() {
     own_process!();
-    stock::metrics::install();
+    stock::internals::metrics::install();
     let backend = Backend::own_server().await;
     let store = leased_with(
         &backend.url,

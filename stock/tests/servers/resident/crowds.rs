@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 use stock::domain::operation::Operation;
 use stock::domain::request::{Change, Request};
-use stock::repository::StockRepository;
+use stock::internals::repository::StockRepository;
 use testkit::{PATIENCE, RedisServer};
 
 use crate::checks::repository::setups::residents::rush_without_waiting;

@@ -3,8 +3,8 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use stock::repository::resident::ResidentConfig;
-use stock::repository::{Resident, StockRepository};
+use stock::internals::repository::ResidentConfig;
+use stock::internals::repository::{Resident, StockRepository};
 use stock::store::PageSize;
 use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, Restart, eventually};
 use tokio::sync::Notify;

@@ -4,8 +4,8 @@ use std::process::Stdio;
 
 use rustix::process::Signal;
 use serde_json::json;
-use stock::repository::Resident;
-use stock::repository::resident::ResidentConfig;
+use stock::internals::repository::Resident;
+use stock::internals::repository::ResidentConfig;
 use tempfile::TempDir;
 use testkit::{Port, Process, Proxy, RedisServer, Reply, eventually};
 use tokio::net::TcpStream;

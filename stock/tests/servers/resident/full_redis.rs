@@ -5,8 +5,8 @@ use std::time::Duration;
 use redlock::{Redlock, RestartGuard};
 use serde_json::json;
 use stock::domain::operation::StockKey;
-use stock::repository::resident::ResidentConfig;
-use stock::repository::{Resident, StockRepository};
+use stock::internals::repository::ResidentConfig;
+use stock::internals::repository::{Resident, StockRepository};
 use testkit::{RedisServer, Reply, eventually};
 
 use crate::support::backends::Backend;

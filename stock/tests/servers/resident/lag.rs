@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use redlock::{Redlock, SimNode};
 use stock::domain::operation::StockKey;
-use stock::repository::resident::ResidentConfig;
-use stock::repository::{Resident, StockRepository};
+use stock::internals::repository::ResidentConfig;
+use stock::internals::repository::{Resident, StockRepository};
 use stock::store::PageSize;
 use testkit::{PATIENCE, RedisServer, eventually};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use redlock::Redlock;
 use serde_json::json;
-use stock::repository::StockRepository;
+use stock::internals::repository::StockRepository;
 use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use stock::domain::operation::StockKey;
 use stock::domain::request::{Request, RequestId};
-use stock::repository::resident::ResidentConfig;
-use stock::repository::{Resident, StockRepository};
+use stock::internals::repository::ResidentConfig;
+use stock::internals::repository::{Resident, StockRepository};
 use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, sim_locks};
@@ -62,7 +62,8 @@ impl Scene {
     }
 }
 
-type Outcome = Result<stock::domain::unit_of_work::Answer, stock::repository::RepositoryError>;
+type Outcome =
+    Result<stock::domain::unit_of_work::Answer, stock::internals::repository::RepositoryError>;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_whose_redis_reply_is_lost_succeeds_and_is_applied_once() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, OrderId, Request};
-use stock::repository::{Resident, StockRepository};
+use stock::internals::repository::{Resident, StockRepository};
 use testkit::{Mode, PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, leased, sim_locks};

@@ -2,7 +2,7 @@
 //! continue.
 
 use stock::domain::request::{Request, RequestId};
-use stock::repository::StockRepository;
+use stock::internals::repository::StockRepository;
 use testkit::{PATIENCE, RedisServer};
 
 use crate::support::backends::{Backend, sim_locks};

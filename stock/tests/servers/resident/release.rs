@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use stock::domain::operation::Operation;
 use stock::domain::request::{Change, Request, RequestId};
-use stock::repository::RepositoryError;
-use stock::repository::resident::ResidentConfig;
-use stock::repository::{Resident, StockRepository};
+use stock::internals::repository::RepositoryError;
+use stock::internals::repository::ResidentConfig;
+use stock::internals::repository::{Resident, StockRepository};
 use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};

@@ -3,7 +3,7 @@
 use serde_json::json;
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request, RequestId};
-use stock::repository::{Resident, StockRepository};
+use stock::internals::repository::{Resident, StockRepository};
 use testkit::{PATIENCE, RedisServer, Reply};
 
 use crate::support::backends::{Backend, locks_on, sim_nodes};
@@ -109,8 +109,9 @@ async fn exactly_one_of_several_concurrent_requests_with_one_id_is_applied() {
             first.apply(request(&id, keys[2], Operation::Add, 2)),
         )
         .into();
-        let is_conflict =
-            |error: &&_| stock::repository::RepositoryError::code(error) == "request_conflict";
+        let is_conflict = |error: &&_| {
+            stock::internals::repository::RepositoryError::code(error) == "request_conflict"
+        };
         let errors = outcomes.iter().filter_map(|outcome| outcome.as_ref().err());
         assert_eq!(errors.filter(is_conflict).count(), 3, "{outcomes:?}");
         assert!(outcomes.iter().any(Result::is_ok), "{outcomes:?}");

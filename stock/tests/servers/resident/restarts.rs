@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use stock::domain::request::{Request, RequestId};
-use stock::repository::StockRepository;
+use stock::internals::repository::StockRepository;
 use tempfile::TempDir;
 use testkit::{PATIENCE, RedisServer, Reply, Restart};
 

@@ -9,9 +9,9 @@ use stock::domain::hold::Hold;
 use stock::domain::operation::{MAX_INTEGER, Operation, StockKey};
 use stock::domain::record::StockRecord;
 use stock::domain::request::{Change, OrderId, Request};
-use stock::domain::unit_of_work::Rejection;
-use stock::repository::RepositoryError;
-use stock::repository::{Engine, Resident, StockRepository};
+use stock::internals::domain::Rejection;
+use stock::internals::repository::RepositoryError;
+use stock::internals::repository::{Engine, Resident, StockRepository};
 use stock::store::PageSize;
 use testkit::RedisServer;
 

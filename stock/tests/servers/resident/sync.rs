@@ -2,8 +2,8 @@
 
 use stock::domain::operation::Operation;
 use stock::domain::request::{Change, Request, RequestId};
-use stock::repository::resident::ResidentConfig;
-use stock::repository::{Resident, StockRepository};
+use stock::internals::repository::ResidentConfig;
+use stock::internals::repository::{Resident, StockRepository};
 use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};

@@ -2,9 +2,9 @@
 
 use stock::domain::note::{Reason, Reference};
 use stock::domain::operation::{Operation, StockKey};
-use stock::domain::order::{OrderLine, OrderRequest, Verb};
 use stock::domain::request::Change;
-use stock::repository::StockRepository;
+use stock::internals::domain::{OrderLine, OrderRequest, Verb};
+use stock::internals::repository::StockRepository;
 use testkit::RedisServer;
 
 use crate::support::backends::Backend;

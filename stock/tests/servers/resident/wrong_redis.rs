@@ -1,6 +1,6 @@
 //! `stock residents release` with another Redis than that of the instances.
 
-use stock::repository::StockRepository;
+use stock::internals::repository::StockRepository;
 use testkit::RedisServer;
 
 use crate::support::backends::Backend;

@@ -132,7 +132,11 @@ async fn readiness_shows_component_states_but_no_addresses_or_error_texts() {
         ("STOCK_BIND", "127.0.0.1:0"),
         ("STOCK_API_TOKEN", "hush-hush"),
     ];
-    let (service, _instance) = open(&config(&settings), stock::instance::Mode::Service).await;
+    let (service, _instance) = open(
+        &config(&settings),
+        stock::internals::instance::Mode::Service,
+    )
+    .await;
     let client = Client::new(service.url());
     let ready = client.until_readyz_contains(READY).await.ok();
     assert_eq!(

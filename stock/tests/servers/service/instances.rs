@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::json;
-use stock::instance::Mode;
+use stock::internals::instance::Mode;
 use testkit::{RedisServer, SqlDatabase};
 
 use crate::support::service::{Client, config, open};
@@ -68,7 +68,11 @@ async fn a_graceful_shutdown_leaves_no_lease_on_the_lock_nodes() {
         ("REDLOCK_RESTART_GUARD", "off"),
         ("STOCK_BIND", "127.0.0.1:0"),
     ];
-    let (service, instance) = open(&config(&settings), stock::instance::Mode::Service).await;
+    let (service, instance) = open(
+        &config(&settings),
+        stock::internals::instance::Mode::Service,
+    )
+    .await;
     let client = Client::new(service.url());
     client.make(1, 1_000).await;
     let requests = (0..50).map(|_| client.change(1, "lock", json!({"quantity": 1})));

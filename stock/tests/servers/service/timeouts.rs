@@ -17,7 +17,7 @@ async fn on_rows_of(server: &SqlServer, request_timeout: Duration) -> (Client, i
     ];
     let mut config = config(&settings);
     config.request_timeout = request_timeout;
-    let running = open(&config, stock::instance::Mode::Service).await;
+    let running = open(&config, stock::internals::instance::Mode::Service).await;
     let client = Client::new(running.0.url());
     client.make(1, 5).await;
     (client, running)

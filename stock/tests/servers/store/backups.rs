@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use stock::domain::operation::Id;
-use stock::store::{self, Creation};
+use stock::internals::store::{self, Creation};
 use testkit::eventually;
 
 use crate::support::backends::Backend;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stock::repository::StockRepository;
+use stock::internals::repository::StockRepository;
 use testkit::SqlServer;
 
 use crate::standalone::store::full_disk::fill;

@@ -1,8 +1,8 @@
 //! A server that refuses writes.
 
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
-use stock::repository::{Engine, StockRepository};
-use stock::store;
+use stock::internals::repository::{Engine, StockRepository};
+use stock::internals::store;
 use testkit::eventually;
 
 use crate::support::backends::{Backend, leased, open, sim_locks};

@@ -1,9 +1,9 @@
 //! The rows that a transaction locks, and those that it leaves free.
 
 use stock::domain::operation::{Id, Operation};
-use stock::domain::record::RowWrite;
 use stock::domain::request::{Change, RequestId};
-use stock::store::StoreError;
+use stock::internals::domain::RowWrite;
+use stock::internals::store::StoreError;
 
 use crate::support::backends::{Backend, migrated};
 use crate::support::records::{self, fresh_key, make, quantity};
@@ -129,7 +129,10 @@ pub(crate) async fn check_skipping(backend: &Backend) {
     let changed = rows[0]
         .change(&change, None, None, (&RequestId::make(), 0))
         .unwrap();
-    let write = [stock::domain::record::RowWrite::new(&rows[0], changed.row)];
+    let write = [stock::internals::domain::RowWrite::new(
+        &rows[0],
+        changed.row,
+    )];
     waiting.write(&write).await.expect("the row is free");
     waiting.rollback().await;
     holder.rollback().await;

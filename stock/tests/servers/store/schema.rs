@@ -1,7 +1,7 @@
 //! Migrations and constraints on MariaDB.
 
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
-use stock::store::{self, StoreError};
+use stock::internals::store::{self, StoreError};
 use testkit::{SqlDatabase, eventually};
 
 use crate::support::backends::{Backend, open};

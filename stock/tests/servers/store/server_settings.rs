@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use stock::domain::request::{Request, RequestId};
-use stock::repository::{Engine, StockRepository};
-use stock::settings::{LEASE, Settings};
-use stock::store::{self, Access, LockNodes, StoreError, Writers};
+use stock::internals::repository::{Engine, StockRepository};
+use stock::internals::settings::{LEASE, Settings};
+use stock::internals::store::{self, Access, LockNodes, StoreError, Writers};
 use testkit::SqlServer;
 
 use crate::support::backends::{Backend, leased, sim_locks};

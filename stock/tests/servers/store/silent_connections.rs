@@ -1,6 +1,6 @@
 //! Connections that go silent without being closed.
 
-use stock::store::{self, Access, StoreError};
+use stock::internals::store::{self, Access, StoreError};
 use testkit::{Mode, Proxy, eventually};
 
 use crate::support::backends::Backend;

@@ -1,8 +1,9 @@
 //! The seven operations, with random levels.
 
 use proptest::prelude::*;
-use stock::domain::levels::{LevelsError, StockLevels};
+use stock::domain::levels::StockLevels;
 use stock::domain::operation::{MAX_INTEGER, Operation, Quantity};
+use stock::internals::domain::LevelsError;
 
 /// Numbers near zero, near the limit, and in between.
 fn figure() -> impl Strategy<Value = u64> {
@@ -141,7 +142,6 @@ proptest! {
                 (locked, reserved, quantity) == (before.locked(), before.reserved(), units),
             LevelsError::InvalidQuantity(invalid) =>
                 (invalid.quantity, invalid.least) == (0, 1),
-            _ => false,
         };
         prop_assert!(true_to, "{:?} of {:?}", error, before);
     }

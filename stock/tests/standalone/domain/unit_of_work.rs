@@ -8,9 +8,9 @@ use stock::domain::hold::{Held, Hold};
 use stock::domain::levels::StockLevels;
 use stock::domain::log::LogEntry;
 use stock::domain::operation::{Id, Operation, Quantity, StockKey};
-use stock::domain::record::{StockRecord, StockRow};
+use stock::domain::record::StockRecord;
 use stock::domain::request::{Change, ExpiresIn, OrderId, Request};
-use stock::domain::unit_of_work::{Rejection, UnitOfWork, Writes};
+use stock::internals::domain::{Rejection, StockRow, UnitOfWork, Writes};
 
 fn key(number: u64) -> StockKey {
     StockKey::new(number, 0).unwrap()

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use stock::repository::{Engine, StockRepository};
+use stock::internals::repository::{Engine, StockRepository};
 use testkit::PATIENCE;
 use tokio::sync::Notify;
 

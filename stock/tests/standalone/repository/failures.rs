@@ -7,8 +7,8 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request, RequestId};
-use stock::repository::RepositoryError;
-use stock::repository::{Engine, StockRepository};
+use stock::internals::repository::RepositoryError;
+use stock::internals::repository::{Engine, StockRepository};
 use testkit::PATIENCE;
 use tokio::task::JoinSet;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stock::domain::operation::{MAX_INTEGER, Operation};
 use stock::domain::request::Change;
-use stock::repository::{Engine, StockRepository};
+use stock::internals::repository::{Engine, StockRepository};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::figures::figure;
@@ -81,7 +81,7 @@ const CLIENTS: usize = 32;
 #[tokio::test(flavor = "multi_thread")]
 async fn closing_the_repository_settles_pending_requests_and_releases_its_locks() {
     own_process!();
-    stock::metrics::install();
+    stock::internals::metrics::install();
     let backend = Backend::sqlite().await;
     let nodes = sim_nodes();
     let repository = Engine::redlock(backend.leased.clone(), locks_on(&nodes));

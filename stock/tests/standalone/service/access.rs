@@ -2,7 +2,7 @@
 
 use reqwest::Method;
 use serde_json::json;
-use stock::service::BoundListener;
+use stock::internals::service::BoundListener;
 
 use crate::support::service::{Answer, Running, config};
 

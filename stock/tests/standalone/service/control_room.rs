@@ -173,12 +173,12 @@ async fn the_charts_get_one_point_a_second_however_often_the_demo_reports() {
 #[tokio::test(flavor = "multi_thread")]
 async fn releasing_an_unknown_order_counts_as_refused_and_not_failed_in_the_metrics() {
     own_process!();
-    stock::metrics::install();
+    stock::internals::metrics::install();
     let running = Running::start().await;
     let refund = json!({"request_id": "refund"});
     let refused = running.client.post("/v1/orders/9/release", refund).await;
     refused.is_problem(409, "hold_not_found");
-    let metrics = stock::metrics::rendered();
+    let metrics = stock::internals::metrics::rendered();
     for line in [
         r#"stock_requests_total{outcome="refused"} 1"#,
         r#"stock_requests_total{outcome="failed"} 0"#,

@@ -18,7 +18,11 @@ async fn an_instance_on_a_newer_schema_stays_ready_and_reports_degraded() {
         ("DATABASE_URL", &*backend.url),
         ("STOCK_BIND", "127.0.0.1:0"),
     ];
-    let (service, _instance) = open(&config(&settings), stock::instance::Mode::Service).await;
+    let (service, _instance) = open(
+        &config(&settings),
+        stock::internals::instance::Mode::Service,
+    )
+    .await;
     let client = Client::new(service.url());
     let figures = async || {
         client

@@ -203,7 +203,7 @@ async fn a_retried_request_is_replayed_and_not_applied_again_after_a_restart() {
 
     let mut config = config(&[("DATABASE_URL", &running.database())]);
     config.bind = ([127, 0, 0, 1], 0).into();
-    let (service, instance) = open(&config, stock::instance::Mode::Service).await;
+    let (service, instance) = open(&config, stock::internals::instance::Mode::Service).await;
     let client = Client::new(service.url());
     let again = client.change(1, "lock", body).await;
     assert_eq!(again.headers["stock-replayed"], "true");

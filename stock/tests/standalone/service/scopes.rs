@@ -2,8 +2,8 @@
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use stock::service::BoundListener;
-use stock::settings::Tokens;
+use stock::internals::service::BoundListener;
+use stock::internals::settings::Tokens;
 
 use crate::support::service::{Answer, Running, config};
 

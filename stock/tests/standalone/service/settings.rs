@@ -1,7 +1,7 @@
 //! Settings with which an instance does not start.
 
-use stock::instance::{Instance, Mode};
-use stock::settings::SettingsError;
+use stock::internals::instance::{Instance, Mode};
+use stock::internals::settings::SettingsError;
 use testkit::PATIENCE;
 
 use crate::support::service::config;

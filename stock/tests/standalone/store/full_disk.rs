@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request};
-use stock::repository::{Engine, StockRepository};
-use stock::store::url::SqliteUrl;
-use stock::store::{self, DatabaseUrl};
+use stock::internals::repository::{Engine, StockRepository};
+use stock::internals::store::SqliteUrl;
+use stock::internals::store::{self, DatabaseUrl};
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records;

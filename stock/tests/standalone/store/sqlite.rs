@@ -2,8 +2,8 @@
 
 use std::io::{Seek as _, SeekFrom, Write as _};
 
-use stock::repository::{Engine, StockRepository};
-use stock::store::{self, StoreError};
+use stock::internals::repository::{Engine, StockRepository};
+use stock::internals::store::{self, StoreError};
 use tempfile::TempDir;
 
 use crate::support::backends::{Backend, migrated, open, sim_locks};

@@ -2,7 +2,7 @@
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use stock::instance::Mode;
+use stock::internals::instance::Mode;
 use testkit::PATIENCE;
 
 use super::PHONE;

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request};
-use stock::domain::unit_of_work::UnitOfWork;
-use stock::repository::RepositoryError;
-use stock::repository::StockRepository;
-use stock::store::{StoreError, Transaction};
+use stock::internals::domain::UnitOfWork;
+use stock::internals::repository::RepositoryError;
+use stock::internals::repository::StockRepository;
+use stock::internals::store::{StoreError, Transaction};
 
 use crate::support::backends::{Backend, migrated, sim_locks};
 use crate::support::records;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use stock::domain::operation::Operation;
 use stock::domain::request::{Change, Request, RequestId};
 use stock::domain::unit_of_work::Answer;
-use stock::repository::RepositoryError;
+use stock::internals::repository::RepositoryError;
 use testkit::{Mode, eventually};
 use tokio::task::JoinHandle;
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::Change;
-use stock::repository::{Engine, StockRepository};
+use stock::internals::repository::{Engine, StockRepository};
 use testkit::RedisServer;
 use tokio::task::JoinSet;
 

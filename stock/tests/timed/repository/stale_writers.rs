@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request};
-use stock::repository::StockRepository;
-use stock::settings::LEASE;
+use stock::internals::repository::StockRepository;
+use stock::internals::settings::LEASE;
 use testkit::RedisServer;
 
 use crate::support::backends::Backend;

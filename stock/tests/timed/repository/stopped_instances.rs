@@ -8,7 +8,7 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use stock::domain::operation::StockKey;
-use stock::repository::{Engine, StockRepository};
+use stock::internals::repository::{Engine, StockRepository};
 use testkit::{RedisServer, eventually};
 use tokio::task::JoinSet;
 

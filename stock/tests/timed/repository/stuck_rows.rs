@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use stock::repository::{Engine, StockRepository};
+use stock::internals::repository::{Engine, StockRepository};
 use testkit::eventually;
 use tokio::task::JoinSet;
 
@@ -23,7 +23,7 @@ const LATER: Duration = Duration::from_millis(700);
 /// The instance knows these rows from earlier changes. One row after the other is locked by another
 /// writer.
 pub(crate) async fn known_rows_that_get_stuck_delay_themselves_only(backend: &Backend) {
-    stock::metrics::install();
+    stock::internals::metrics::install();
     let repository = Engine::redlock(backend.leased.clone(), sim_locks());
     let (stuck, free) = (make(&repository, 3).await, make(&repository, 6).await);
     let (waiting, going) = (Rush::on(&repository, &stuck), Rush::on(&repository, &free));
@@ -75,7 +75,7 @@ async fn rows_locked_by_another_writer_delay_other_records_only_briefly_on_maria
 async fn requests_waiting_on_many_locked_rows_do_not_starve_other_requests() {
     own_process!();
     let backend = Backend::mariadb().await;
-    stock::metrics::install();
+    stock::internals::metrics::install();
     let repository = Engine::redlock(backend.leased.clone(), sim_locks());
     let mut stuck = make(&repository, 40).await;
     stuck.sort_unstable();

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use stock::domain::request::Request;
-use stock::repository::{Engine, StockRepository};
+use stock::internals::repository::{Engine, StockRepository};
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records::{self, basket, lock, make_many};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stock::repository::StockRepository;
+use stock::internals::repository::StockRepository;
 use testkit::{PATIENCE, RedisServer, eventually_within};
 
 use crate::servers::resident::lease::is_free;

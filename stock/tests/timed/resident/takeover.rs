@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use stock::domain::operation::StockKey;
 use stock::domain::request::RequestId;
-use stock::repository::StockRepository;
+use stock::internals::repository::StockRepository;
 use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::Backend;

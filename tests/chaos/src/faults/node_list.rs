@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::Context;
 use futures_util::future::BoxFuture;
 use stock::domain::operation::StockKey;
-use stock::instance::lock_nodes;
-use stock::store;
+use stock::internals::instance::lock_nodes;
+use stock::internals::store;
 use testkit::Reply;
 use tokio::time::{sleep, timeout};
 

@@ -2,8 +2,8 @@
 
 use anyhow::bail;
 use stock::domain::operation::{Id, Quantity, StockKey};
-use stock::domain::order::{OrderLine, OrderRequest, Verb};
 use stock::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId};
+use stock::internals::domain::{OrderLine, OrderRequest, Verb};
 
 use super::orders::{Line, Part, WholeOrder};
 

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ::stock::domain::operation::{Id, Quantity, StockKey};
-use ::stock::store;
+use ::stock::internals::store;
 use anyhow::ensure;
 use testkit::{Proxy, SqlServer};
 use tokio::task::JoinSet;

@@ -3,7 +3,7 @@
 //! A release is not modelled as a message. After a client would send it, the key may disappear now,
 //! later, or never. A real release can do no more.
 
-use redlock::protocol::{ChosenToken, Tally, VoteOutcome, granted_token, quorum, raised_counter};
+use redlock::internals::{ChosenToken, Tally, VoteOutcome, granted_token, quorum, raised_counter};
 use stateright::{Model, Property};
 
 use crate::state::{

@@ -11,8 +11,8 @@ use futures_util::future::join_all;
 use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use redlock::node::suite::ask;
-use redlock::node::{Claim, Request};
+use redlock::internals::ask;
+use redlock::internals::{Claim, Request};
 use redlock::{FencingToken, Redlock, SimNode};
 use tokio::time::{Instant, sleep, timeout};
 

@@ -7,8 +7,8 @@ use std::fmt;
 use std::time::Duration;
 
 use redis::{Cmd, Script};
-use redlock::node::NodeError;
-use redlock::protocol::CONNECT_GRACE_PERIOD;
+use redlock::internals::CONNECT_GRACE_PERIOD;
+use redlock::internals::NodeError;
 use redlock::{NodeInspection, NodeState, RedisNode};
 use serde_json::{Value, json};
 

@@ -4,8 +4,8 @@ use std::mem::{Discriminant, discriminant};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use redlock::node::{hint_for_tests, holder_in_words, join_failures};
-use redlock::protocol::CONNECT_GRACE_PERIOD;
+use redlock::internals::CONNECT_GRACE_PERIOD;
+use redlock::internals::{hint_for_tests, holder_in_words, join_failures};
 use redlock::{Cause, Guard, Inspection, LockError, LockRequest, NodeFailure, Redlock};
 use serde_json::json;
 use tokio::time::sleep;

@@ -3,10 +3,10 @@
 use macro_rules_attribute::apply;
 use stock::domain::hold::Held;
 use stock::domain::operation::{Operation, StockKey};
-use stock::domain::order::{OrderLine, OrderRequest, Verb};
 use stock::domain::request::Change;
 use stock::domain::unit_of_work::Answer;
-use stock::repository::RepositoryError;
+use stock::internals::domain::{OrderLine, OrderRequest, Verb};
+use stock::internals::repository::RepositoryError;
 
 use super::{Order, keys_of, two_records};
 use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};

@@ -3,8 +3,8 @@
 use macro_rules_attribute::apply;
 use stock::domain::note::Reason;
 use stock::domain::operation::Operation;
-use stock::domain::order::{OrderLine, Verb};
 use stock::domain::request::{Change, Request};
+use stock::internals::domain::{OrderLine, Verb};
 
 use super::{Order, two_records};
 use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};

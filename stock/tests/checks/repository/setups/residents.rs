@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stock::repository::{Resident, StockRepository};
+use stock::internals::repository::{Resident, StockRepository};
 use stock::store::PageSize;
 use testkit::RedisServer;
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use ::redlock::Redlock;
-use stock::cache::Cached;
-use stock::repository::{Engine, StockRepository};
+use stock::internals::cache::Cached;
+use stock::internals::repository::{Engine, StockRepository};
 use testkit::RedisServer;
 
 use super::residents::settled;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stock::repository::Engine;
+use stock::internals::repository::Engine;
 
 use crate::checks::repository::{Check, Subject};
 use crate::support::backends::{Backend, migrated, sim_locks};

@@ -1,6 +1,6 @@
 //! How a client acquires the lock.
 
-use redlock::protocol::{ChosenToken, Tally, VoteOutcome, quorum};
+use redlock::internals::{ChosenToken, Tally, VoteOutcome, quorum};
 
 use super::settings::{Flaw, Renewals};
 use super::state::{Acquiring, Moment, Phase, other};

@@ -3,7 +3,7 @@
 //! A renewal may begin at any moment of the lease, so the model needs no schedule. This includes
 //! retries, and the early renewals of `lease/missing_nodes.rs`.
 
-use redlock::protocol::{Tally, VoteOutcome, quorum};
+use redlock::internals::{Tally, VoteOutcome, quorum};
 
 use super::settings::{Flaw, Renewals};
 use super::state::{Acquiring, Event, Moment, Node, Renewal, Renewing};

@@ -1,6 +1,6 @@
 //! What a node does. The operations follow the functions of the same names in `lock.lua`.
 
-use redlock::protocol::{granted_token, raised_counter};
+use redlock::internals::{granted_token, raised_counter};
 
 use super::settings::{Flaw, Renewals};
 use super::state::{Acquiring, Event, Key, Moment, Node, Phase, Renewing, other};

@@ -1,6 +1,6 @@
 //! What must hold in every state, and which cases must occur.
 
-use redlock::protocol::quorum;
+use redlock::internals::quorum;
 use stateright::Property;
 
 use super::acquire::members;

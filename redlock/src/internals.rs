@@ -1,0 +1,19 @@
+//! What the command, `stock`, the model and the tests need from inside the library. Any of it may
+//! change in any version.
+
+pub use crate::error::{NodeError, hint_for_tests, join_failures, join_reasons};
+pub use crate::manager::votes::Votes;
+#[cfg(feature = "tls-no-provider")]
+pub use crate::node::redis::TlsFiles;
+#[cfg(feature = "redis")]
+pub use crate::node::redis::{has_tls, mask_argument, mask_urls, script, split_urls};
+#[cfg(feature = "internals")]
+pub use crate::node::suite::{ask, conformance};
+pub use crate::node::{
+    ConnectionState, KeyState, Marker, NodeStatus, Peers, Reply, Request, Responder, Subscriber,
+};
+pub use crate::protocol::fencing::{ChosenToken, granted_token, raised_counter};
+pub use crate::protocol::limits::{CONNECT_GRACE_PERIOD, DEFAULT_REMEMBER_TOKENS, DEFAULT_TTL};
+pub use crate::protocol::lock_value::holder_in_words;
+pub use crate::protocol::quorum::{Tally, VoteOutcome, quorum};
+pub use crate::protocol::resource::Claim;

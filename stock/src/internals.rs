@@ -1,0 +1,69 @@
+//! The parts that `Inventory` is built from, for our own tests, benches and chaos scenarios. Any
+//! of it may change in any version.
+
+#![allow(
+    missing_docs,
+    reason = "each module mirrors the one that it is named after"
+)]
+
+pub mod cache {
+    pub use crate::cache::{Cached, Settings, Warmed, clear};
+}
+
+pub mod domain {
+    pub use crate::domain::levels::error::LevelsError;
+    pub use crate::domain::log::audit::{Audit, Discrepancy, LogSummary};
+    pub use crate::domain::order::{OrderLine, OrderRequest, Verb};
+    pub use crate::domain::record::row::{RowWrite, StockRow};
+    pub use crate::domain::refusal::Refusal;
+    pub use crate::domain::unit_of_work::changed::Changed;
+    pub use crate::domain::unit_of_work::result::Rejection;
+    pub use crate::domain::unit_of_work::work::{UnitOfWork, Writes};
+}
+
+pub mod expiry {
+    pub use crate::expiry::{ExpiryReport, HoldExpiry};
+}
+
+pub mod instance {
+    use std::sync::Arc;
+
+    use crate::Inventory;
+    pub use crate::instance::{Instance, Mode, lock_nodes};
+
+    pub fn instance_of(inventory: &Inventory) -> &Arc<Instance> {
+        inventory.instance()
+    }
+
+    pub fn inventory_owning(instance: Instance) -> Inventory {
+        Inventory::owning(instance)
+    }
+}
+
+pub mod metrics {
+    pub use crate::metrics::{install, rendered};
+}
+
+pub mod repository {
+    pub use crate::repository::resident::ResidentConfig;
+    pub use crate::repository::{
+        BoxFuture, Engine, Job, JobResult, Level, Read, RepositoryError, Resident, StockRepository,
+    };
+}
+
+pub mod service {
+    pub use crate::service::{BoundListener, Service};
+}
+
+pub mod settings {
+    pub use crate::settings::{LEASE, SHORTEST_TOKEN, Settings, SettingsError, Tokens};
+}
+
+pub mod store {
+    pub use crate::store::database::{Access, Creation, Store, Writers, audit, open, open_with};
+    pub use crate::store::db::url::{DatabaseUrl, MySqlUrl, SqliteUrl};
+    pub use crate::store::error::StoreError;
+    pub use crate::store::lock_nodes::LockNodes;
+    pub use crate::store::transaction::Transaction;
+    pub use crate::store::{MAX_PAGE, PageSize};
+}

@@ -8,17 +8,17 @@ use serde::Serialize;
 /// and meaning.
 macro_rules! codes {
     ($($code:ident $status:literal $name:literal $meaning:literal,)*) => {
-        /// Names a kind of error. The names never change.
+        /// Identifies the kind of error. Codes never change.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
         #[serde(rename_all = "snake_case")]
-        #[cfg_attr(feature = "service", derive(utoipa::ToSchema), schema(example = "insufficient_stock"))]
+        #[cfg_attr(feature = "service", derive(utoipa::ToSchema), schema(examples("insufficient_stock")))]
         #[non_exhaustive]
         pub enum Code {
             $(#[doc = $meaning] $code,)*
         }
 
         impl Code {
-            /// Every code.
+            /// Every code, sorted by status.
             pub const ALL: &[Self] = &[$(Self::$code),*];
 
             /// The name of the code in responses.
@@ -52,6 +52,7 @@ codes! {
     InvalidJson 400 "invalid_json" "the body cannot be read or parsed",
     Unauthorized 401 "unauthorized" "the token is missing or wrong",
     OriginNotAllowed 403 "origin_not_allowed" "the request comes from a website that `STOCK_ORIGINS` does not list",
+    Forbidden 403 "forbidden" "the token's scope does not allow this request",
     NotFound 404 "not_found" "the record, SKU or path does not exist",
     MethodNotAllowed 405 "method_not_allowed" "the path does not support this method; the `allow` header lists the ones it does",
     RequestTimeout 408 "request_timeout" "the body did not arrive in time",
@@ -67,6 +68,7 @@ codes! {
     RequestConflict 409 "request_conflict" "the request id was already used for a different request",
     VersionConflict 409 "version_conflict" "the record does not match `version` or `expected_stock`",
     AlreadyExists 409 "already_exists" "the record exists with a different `product_id` or `stock`, the SKU belongs to another variant, or the variant already has another SKU",
+    LimitExceeded 409 "limit_exceeded" "the customer would exceed the product's purchase limit",
     ChangesPruned 410 "changes_pruned" "changes after this cursor were pruned, or the database was restored, so discard your copy and read all records again",
     PayloadTooLarge 413 "payload_too_large" "the body is too large",
     UnsupportedMediaType 415 "unsupported_media_type" "the body is not `application/json`",
@@ -116,5 +118,18 @@ mod tests {
         for &code in Code::ALL {
             assert_eq!(serde_json::to_value(code).unwrap(), code.name());
         }
+    }
+
+    #[test]
+    fn generated_table_of_codes_is_current() {
+        let rows = Code::ALL.iter().map(|code| {
+            [
+                code.status().to_string(),
+                format!("`{}`", code.name()),
+                code.meaning().to_owned(),
+            ]
+        });
+        let codes = testkit::documents::table(["status", "code", "meaning"], rows);
+        testkit::documents::assert_current("stock/docs/api.md", "codes", &codes);
     }
 }

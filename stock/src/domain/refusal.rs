@@ -61,8 +61,6 @@ pub enum Refusal {
         count_of(*quantity, "unit")
     )]
     NoWarehouse { quantity: u64, most: u64 },
-    /// [`Inventory`](crate::Inventory) reports it as
-    /// [`ErrorKind::LimitExceeded`](crate::ErrorKind::LimitExceeded).
     #[error(
         "the customer would have {} of product {product_id}, and the limit is {limit}",
         count_of(*units, "unit")
@@ -127,9 +125,8 @@ impl Refusal {
                 level: "reserved", ..
             } => Code::InsufficientReserved,
             Self::IsHeld { .. } => Code::InsufficientLocked,
-            Self::Kept { .. } | Self::NoWarehouse { .. } | Self::LimitExceeded { .. } => {
-                Code::InsufficientStock
-            }
+            Self::Kept { .. } | Self::NoWarehouse { .. } => Code::InsufficientStock,
+            Self::LimitExceeded { .. } => Code::LimitExceeded,
             Self::HoldNotFound { .. } => Code::HoldNotFound,
             Self::HoldExceeded { .. }
             | Self::ReturnExceeded { .. }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::order_totals::OrderTotals;
 use crate::domain::code::Code;
-use crate::domain::hold::Refusal;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::{Id, InvalidId, InvalidQuantity, StockKey};
 use crate::domain::plural::count_of;
@@ -58,18 +57,6 @@ pub(crate) enum ErrorKind {
         record.key, record.product_id, count_of(record.levels.stock(), "unit")
     )]
     AlreadyExists { record: StockRecord },
-    /// The customer would exceed a [limit](super::Line::limit). The code is `insufficient_stock`,
-    /// and `limit_exceeded` over HTTP.
-    #[error(
-        "the customer would have {} of product {product_id}, and the limit is {limit}",
-        count_of(*units, "unit")
-    )]
-    LimitExceeded {
-        key: StockKey,
-        product_id: Id,
-        limit: u64,
-        units: u64,
-    },
     /// The inventory could not be [opened](super::InventoryBuilder::open).
     #[error(transparent)]
     Open(Arc<dyn std::error::Error + Send + Sync>),
@@ -112,7 +99,6 @@ impl Error {
             }
             ErrorKind::UnknownSku { .. } => Code::NotFound,
             ErrorKind::AlreadyBound { .. } | ErrorKind::AlreadyExists { .. } => Code::AlreadyExists,
-            ErrorKind::LimitExceeded { .. } => Code::InsufficientStock,
             ErrorKind::Open(_) => Code::NotReady,
         }
     }
@@ -137,7 +123,6 @@ impl Error {
                 | Rejection::NotFound { key }
                 | Rejection::Resident { key },
             )) => Some(*key),
-            ErrorKind::LimitExceeded { key, .. } => Some(*key),
             ErrorKind::AlreadyExists { record } => Some(record.key),
             _ => None,
         }
@@ -209,23 +194,7 @@ impl Error {
             JobError::Rejected { line, .. } => line.filter(|line| *line < keys.len()),
             _ => None,
         };
-        let error = Self::from(match job_error.into_repository_error() {
-            RepositoryError::Rejected(Rejection::Refused {
-                key,
-                reason:
-                    Refusal::LimitExceeded {
-                        product_id,
-                        limit,
-                        units,
-                    },
-            }) => ErrorKind::LimitExceeded {
-                key,
-                product_id,
-                limit,
-                units,
-            },
-            error => error.into(),
-        });
+        let error = Self::from(job_error.into_repository_error());
         // If the failure names no line, blame the first line with the failed record. All lines of
         // that record are affected alike.
         let first_of_record = || keys.iter().position(|key| Some(*key) == error.key());

@@ -54,9 +54,9 @@ impl Line {
         self
     }
 
-    /// Rejects the lock if the [customer](super::Call::customer) would then have more units of the
-    /// record's product: locked, paid, or shipped and not returned, over all orders. The order
-    /// keeps the limit. Other verbs ignore it.
+    /// Rejects the lock with `limit_exceeded` if the [customer](super::Call::customer) would then
+    /// have more units of the record's product: locked, paid, or shipped and not returned, over all
+    /// orders. The order keeps the limit. Other verbs ignore it.
     pub fn limit(mut self, units: u64) -> Self {
         self.limit = Some(units);
         self

@@ -112,9 +112,12 @@ impl Inventory {
                 error.with_explanation(Some(CHANGED_CART_ADVICE.to_owned()))
             }
             // A payment that arrives after the order has expired must take its units again, and
-            // fails with this code if they were sold in the meantime. Add the order's totals to the
-            // error, so that the caller sees what the order still has.
-            Code::InsufficientStock if !is_lock => self.add_order_totals(error, &order_id).await,
+            // fails if they were sold, or the customer has reached a limit, in the meantime. Add
+            // the order's totals to the error, so that the caller sees what the order
+            // still has.
+            Code::InsufficientStock | Code::LimitExceeded if !is_lock => {
+                self.add_order_totals(error, &order_id).await
+            }
             _ => self.explain_error(error).await,
         })
     }
@@ -168,8 +171,8 @@ impl<'a> Order<'a> {
     /// expired, and neither the [order](Self::lock) nor that record was locked again.
     ///
     /// With [`lines`](Call::lines), a late payment succeeds too: it locks the expired units again,
-    /// or fails with `insufficient_stock`. It never takes more than those, so a second payment
-    /// takes nothing.
+    /// or fails with `insufficient_stock` or `limit_exceeded`. It never takes more than those, so a
+    /// second payment takes nothing.
     ///
     /// # Examples
     ///

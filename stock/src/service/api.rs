@@ -28,7 +28,8 @@ use utoipa_axum::router::OpenApiRouter;
 
 use super::app::App;
 use super::pages;
-use super::problem::{Code, Problem};
+use super::problem::Problem;
+use crate::domain::code::Code;
 use crate::instance::Mode;
 
 /// Builds the router for the API and the pages, with fallbacks for unknown paths and methods.
@@ -72,14 +73,14 @@ fn method_not_allowed(path: Option<&PathItem>) -> Problem {
         allowed.join(" or ")
     };
     Problem::new(
-        Code::METHOD_NOT_ALLOWED,
+        Code::MethodNotAllowed,
         format!("the path does not support this method; use {allowed}"),
     )
 }
 
 /// The response for an unknown path.
 async fn unknown_path() -> Problem {
-    Problem::new(Code::NOT_FOUND, "no such path; /docs lists all paths")
+    Problem::new(Code::NotFound, "no such path; /docs lists all paths")
 }
 
 #[cfg(test)]

@@ -17,8 +17,9 @@ use tokio_util::task::TaskTracker;
 
 use super::control_room::ControlRoom;
 use super::memory::MemoryReservation;
-use super::problem::{Code, Problem};
+use super::problem::Problem;
 use super::readiness::Readiness;
+use crate::domain::code::Code;
 use crate::domain::request::RequestId;
 use crate::domain::unit_of_work::Answer;
 use crate::failpoint;
@@ -215,7 +216,7 @@ impl AppState {
 
 fn timeout_problem() -> Problem {
     Problem::unavailable(
-        Code::TIMEOUT,
+        Code::Timeout,
         "the request took too long",
         Duration::from_secs(1),
     )

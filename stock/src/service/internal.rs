@@ -11,7 +11,8 @@ use axum::http::header::AUTHORIZATION;
 use axum::routing::post;
 
 use super::app::App;
-use super::problem::{Code, Problem};
+use super::problem::Problem;
+use crate::domain::code::Code;
 use crate::forwarding::{self, Forwarding};
 
 const MAX_CHALLENGE_BYTES: usize = 64;
@@ -48,7 +49,7 @@ async fn handle_jobs(
     }
     let message = read_body(&app, body, forwarding::MAX_MESSAGE_BYTES).await?;
     let replies = forwarding.receiver.run_forwarded_jobs(&message).await;
-    replies.map_err(|_| Problem::new(Code::INVALID_JSON, "failed to decode the forwarded message"))
+    replies.map_err(|_| Problem::new(Code::InvalidJson, "failed to decode the forwarded message"))
 }
 
 /// Returns the forwarding state and the caller's credential. Fails if the request has no
@@ -69,7 +70,7 @@ fn forwarding_and_credential<'a>(
 
 async fn read_body(app: &App, body: Body, limit: usize) -> Result<Bytes, Problem> {
     let read = tokio::time::timeout(app.settings.base.request_timeout, to_bytes(body, limit));
-    let late = Problem::new(Code::REQUEST_TIMEOUT, "the body did not arrive in time");
+    let late = Problem::new(Code::RequestTimeout, "the body did not arrive in time");
     read.await
         .map_err(|_| late)?
         .map_err(|_| unauthorized_caller_problem())
@@ -77,5 +78,5 @@ async fn read_body(app: &App, body: Body, limit: usize) -> Result<Bytes, Problem
 
 fn unauthorized_caller_problem() -> Problem {
     let detail = "this path is only for other instances on the same database";
-    Problem::new(Code::UNAUTHORIZED, detail)
+    Problem::new(Code::Unauthorized, detail)
 }

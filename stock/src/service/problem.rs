@@ -1,8 +1,6 @@
 //! Error responses: `application/problem+json` with a stable code. The only place that turns errors
 //! into statuses.
 
-mod code;
-
 use std::borrow::Cow;
 use std::time::Duration;
 
@@ -12,8 +10,8 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-pub(super) use self::code::Code;
 use super::record::Record;
+use crate::domain::code::Code;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::request::{InvalidRequest, RequestId};
@@ -129,13 +127,13 @@ impl From<OrderTotals> for Totals {
 
 impl Problem {
     pub(super) fn new(code: Code, detail: impl Into<String>) -> Self {
-        let title = StatusCode::from_u16(code.status)
+        let title = StatusCode::from_u16(code.status())
             .ok()
             .and_then(|status| status.canonical_reason());
         let body = ProblemBody {
             kind: "about:blank",
             title: title.unwrap_or("Unknown"),
-            status: code.status,
+            status: code.status(),
             code,
             detail: detail.into(),
             request_id: None,
@@ -159,7 +157,7 @@ impl Problem {
 
     /// An invalid request.
     pub(super) fn invalid(detail: impl Into<String>) -> Self {
-        Self::new(Code::INVALID_REQUEST, detail)
+        Self::new(Code::InvalidRequest, detail)
     }
 
     /// A temporary error, which the client should retry after `retry_after`.
@@ -177,7 +175,7 @@ impl Problem {
     /// The instance has too many requests.
     pub(super) fn overloaded() -> Self {
         Self::unavailable(
-            Code::OVERLOADED,
+            Code::Overloaded,
             "too many requests at once",
             Duration::from_secs(1),
         )
@@ -185,7 +183,7 @@ impl Problem {
 
     /// The outcome of the request is unknown.
     pub(super) fn outcome_unknown(request_id: &RequestId, detail: impl Into<String>) -> Self {
-        let mut problem = Self::unavailable(Code::OUTCOME_UNKNOWN, detail, Duration::from_secs(1));
+        let mut problem = Self::unavailable(Code::OutcomeUnknown, detail, Duration::from_secs(1));
         problem.body.request_id = Some(request_id.to_string());
         problem
     }
@@ -216,7 +214,7 @@ impl Problem {
     /// A bug in this program.
     pub(super) fn internal() -> Self {
         Self::new(
-            Code::INTERNAL,
+            Code::Internal,
             "the service hit a bug; see its log output for details",
         )
     }
@@ -263,13 +261,13 @@ impl From<InvalidText> for Problem {
 
 impl From<InvalidRequest> for Problem {
     fn from(error: InvalidRequest) -> Self {
-        Self::new(error.code().into(), error.to_string())
+        Self::new(error.code(), error.to_string())
     }
 }
 
 impl From<Error> for Problem {
     fn from(error: Error) -> Self {
-        let plain = || Self::new(error.code().into(), error.kind().to_string());
+        let plain = || Self::new(error.code(), error.kind().to_string());
         let mut problem = match error.kind() {
             ErrorKind::Repository(error) => error.clone().into(),
             ErrorKind::UnknownSku { sku } => plain().with_sku(Some(sku)),
@@ -282,9 +280,6 @@ impl From<Error> for Problem {
                 let mut problem = plain().with_record(record.key);
                 problem.body.record = Some((*record).into());
                 problem
-            }
-            kind @ ErrorKind::LimitExceeded { key, .. } => {
-                Self::new(Code::LIMIT_EXCEEDED, kind.to_string()).with_record(*key)
             }
             _ => plain(),
         };
@@ -302,14 +297,14 @@ impl From<Error> for Problem {
 
 impl From<RepositoryError> for Problem {
     fn from(error: RepositoryError) -> Self {
-        let code = Code::from(error.code());
-        if code.status >= 500 {
-            tracing::warn!(error = %chain(&error), code = %code.name, "a request failed");
+        let code = error.code();
+        if code.status() >= 500 {
+            tracing::warn!(error = %chain(&error), code = %code.name(), "a request failed");
         }
         let mut problem = Self::new(code, error.to_string());
         problem.retry_after = match &error {
             RepositoryError::LockContended { retry_after, .. } => Some(*retry_after),
-            _ => (code.status == 503).then_some(Duration::from_secs(1)),
+            _ => (code.status() == 503).then_some(Duration::from_secs(1)),
         };
         match error {
             RepositoryError::Rejected(
@@ -333,10 +328,10 @@ pub(super) fn library_errors_to_problems(response: Response) -> Response {
         return response;
     }
     let code = match status {
-        StatusCode::NOT_FOUND => Code::NOT_FOUND,
-        StatusCode::METHOD_NOT_ALLOWED => Code::METHOD_NOT_ALLOWED,
-        _ if status.is_server_error() => Code::INTERNAL,
-        _ => Code::INVALID_REQUEST,
+        StatusCode::NOT_FOUND => Code::NotFound,
+        StatusCode::METHOD_NOT_ALLOWED => Code::MethodNotAllowed,
+        _ if status.is_server_error() => Code::Internal,
+        _ => Code::InvalidRequest,
     };
     Problem::new(code, "the service cannot handle this request").into_response()
 }
@@ -369,7 +364,7 @@ mod tests {
     use crate::domain::request::OrderId;
 
     fn parts(problem: &Problem) -> (u16, &'static str) {
-        (problem.body.status, problem.body.code.name)
+        (problem.body.status, problem.body.code.name())
     }
 
     #[test]

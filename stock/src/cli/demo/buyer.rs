@@ -10,7 +10,7 @@ use super::instances::Instances;
 use super::item::Item;
 use crate::domain::code::Code;
 use crate::domain::unit_of_work::Answer;
-use crate::inventory::{Error, ErrorKind, Inventory, Line};
+use crate::inventory::{Error, Inventory, Line};
 use crate::service::Requests;
 
 /// The most units of an item that one customer may have.
@@ -88,7 +88,7 @@ impl Buyer {
                 Some(Err(_)) => item.tally().rejected_payments += 1,
                 None => return,
             },
-            Err(error) if matches!(error.kind(), ErrorKind::LimitExceeded { .. }) => {
+            Err(error) if error.code() == Code::LimitExceeded => {
                 item.tally().over_limit += 1;
             }
             Err(error) if error.code() == Code::InsufficientStock && units == 1 => {

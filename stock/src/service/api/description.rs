@@ -8,7 +8,8 @@ use utoipa::openapi::{
     ResponseBuilder, Type,
 };
 
-use crate::service::problem::{Code, MEDIA_TYPE, Problem, ProblemBody};
+use crate::domain::code::Code;
+use crate::service::problem::{MEDIA_TYPE, Problem, ProblemBody};
 use crate::service::server::access::PROBE_PATHS;
 
 const API_INTRODUCTION: &str = "Tracks the stock of each item in each warehouse. A unit is either available, \
@@ -123,8 +124,11 @@ pub(super) fn add_error_responses(description: &mut OpenApi) {
 }
 
 fn problem_response(status: u16) -> OpenApiResponse {
-    let code = Code::all().into_iter().find(|code| code.status == status);
-    let example = code.map(|code| serde_json::json!(Problem::new(code, code.meaning).body()));
+    let code = Code::ALL
+        .iter()
+        .copied()
+        .find(|code| code.status() == status);
+    let example = code.map(|code| serde_json::json!(Problem::new(code, code.meaning()).body()));
     let content = ContentBuilder::new()
         .schema(Some(Ref::from_schema_name("Problem")))
         .example(example)
@@ -151,10 +155,10 @@ fn problem_response(status: u16) -> OpenApiResponse {
 
 /// Lists the error codes that have this status, each with its meaning.
 fn describe_error_codes_of_status(status: u16) -> String {
-    Code::all()
-        .into_iter()
-        .filter(|code| code.status == status)
-        .map(|code| format!("`{}`: {}", code.name, code.meaning))
+    Code::ALL
+        .iter()
+        .filter(|code| code.status() == status)
+        .map(|code| format!("`{}`: {}", code.name(), code.meaning()))
         .collect::<Vec<_>>()
         .join("; ")
 }

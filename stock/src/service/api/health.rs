@@ -12,8 +12,9 @@ use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use crate::domain::code::Code;
 use crate::service::app::App;
-use crate::service::problem::{Code, Problem};
+use crate::service::problem::Problem;
 use crate::service::readiness::{Fault, FaultImpact, ReadinessReport};
 
 pub(super) fn router() -> OpenApiRouter<App> {
@@ -74,7 +75,7 @@ async fn is_alive() -> Json<Alive> {
 async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
     if app.is_draining() {
         return Err(Problem::unavailable(
-            Code::NOT_READY,
+            Code::NotReady,
             "the instance is shutting down",
             Duration::from_secs(5),
         ));
@@ -103,7 +104,7 @@ async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
             .max()
             .unwrap_or_default();
         return Err(Problem::unavailable(
-            Code::NOT_READY,
+            Code::NotReady,
             problems.join("; "),
             retry_after,
         ));

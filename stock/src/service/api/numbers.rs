@@ -9,9 +9,10 @@ use utoipa::openapi::schema::{KnownFormat, SchemaFormat};
 use utoipa::openapi::{ObjectBuilder, OneOfBuilder, RefOr, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
 
+use crate::domain::code::Code;
 use crate::domain::operation::{Id, MAX_INTEGER, Quantity};
 use crate::domain::request::{MAX_EXPIRES_IN, OrderId};
-use crate::service::problem::{Code, Problem};
+use crate::service::problem::Problem;
 
 /// How many characters of an invalid number to quote in the error.
 const MAX_CHARS_QUOTED_IN_ERROR: usize = 30;
@@ -48,7 +49,7 @@ impl Number {
     fn to_units(&self, least: u64) -> Result<Quantity, Problem> {
         let quantity = self.whole().and_then(|units| Quantity::new(units).ok());
         let rejected = || self.range_error("the quantity", least, MAX_INTEGER);
-        quantity.ok_or_else(|| Problem::new(Code::INVALID_QUANTITY, rejected()))
+        quantity.ok_or_else(|| Problem::new(Code::InvalidQuantity, rejected()))
     }
 
     /// Validates the number as a `keep`: the units that must stay available.

@@ -17,13 +17,14 @@ use super::input::{
 use super::lines::{ResponseSkus, convert_lines, record_name};
 use super::numbers::{IdInput, Number, OrderIdInput};
 use super::response::{Changed, Records};
+use crate::domain::code::Code;
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::{Operation as LoggedOperation, Quantity, StockKey};
 use crate::domain::request::{Change, ExpiresIn, MAX_CHANGES, OrderId, Request, RequestId};
 use crate::domain::unit_of_work::Answer;
 use crate::inventory::{Error, RecordName};
 use crate::service::app::App;
-use crate::service::problem::{Code, Problem};
+use crate::service::problem::Problem;
 use crate::service::server::scope::check_basket_operations;
 use crate::settings::Scope;
 
@@ -86,7 +87,7 @@ impl Operation {
             let name: String = name.escape_debug().take(20).collect();
             let known = "lock, unlock, reserve, release, deduct, add, remove or reset";
             let detail = format!("unknown operation `{name}`; use {known}");
-            Problem::new(Code::INVALID_OPERATION, detail)
+            Problem::new(Code::InvalidOperation, detail)
         })
     }
 
@@ -354,7 +355,7 @@ async fn read_request(
 ) -> Result<Json<Records>, Problem> {
     let id = RequestId::new(&id)?;
     let answer = app.run_read(app.inventory.earlier_answer(&id)).await?;
-    let unknown = || Problem::new(Code::NOT_FOUND, "no request with this id has been applied");
+    let unknown = || Problem::new(Code::NotFound, "no request with this id has been applied");
     Ok(Json(answer.ok_or_else(unknown)?.into()))
 }
 

@@ -17,12 +17,13 @@ use super::input::{self, Body, IdempotencyHeaders, IdempotencyKey, PathParams, Q
 use super::lines::ResponseSkus;
 use super::operations::build_response;
 use super::response::Records;
+use crate::domain::code::Code;
 use crate::domain::operation::Id;
 use crate::domain::order::OrderRequest;
 use crate::domain::unit_of_work::FullAnswer;
 use crate::inventory::{Call, MoveOrder, Order};
 use crate::service::app::{App, WritePermit};
-use crate::service::problem::{Code, Problem};
+use crate::service::problem::Problem;
 use crate::store::{MAX_PAGE, PageSize};
 
 type OrderHandlerResult = Result<(HeaderMap, Json<OrderRecords>), Problem>;
@@ -84,7 +85,7 @@ async fn read_order(
     let status = order.status_page(query.cursor.map(Id::get), query.limit);
     let Some(status) = app.run_read(status).await? else {
         let detail = format!("order {} was never locked, or was pruned", path.order_id);
-        return Err(Problem::new(Code::NOT_FOUND, detail));
+        return Err(Problem::new(Code::NotFound, detail));
     };
     Ok(Json(OrderBody::new(path.order_id, status)))
 }

@@ -13,10 +13,11 @@ use futures_util::stream::{self, Stream};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use crate::domain::code::Code;
 use crate::instance::Mode;
 use crate::service::app::App;
 use crate::service::control_room::{InstanceCommand, Snapshot};
-use crate::service::problem::{Code, Problem};
+use crate::service::problem::Problem;
 
 pub(super) fn router(mode: Mode) -> OpenApiRouter<App> {
     let router = OpenApiRouter::new()
@@ -95,7 +96,7 @@ async fn control_node(
         .parse()
         .ok()
         .and_then(|number| app.room.local_node(number));
-    let node = node.ok_or_else(|| Problem::new(Code::NOT_FOUND, "no such lock node"))?;
+    let node = node.ok_or_else(|| Problem::new(Code::NotFound, "no such lock node"))?;
     match action.as_str() {
         "freeze" => node.hang(),
         "unfreeze" => node.resume(),
@@ -123,7 +124,7 @@ async fn control_instance(
     State(app): State<App>,
     Path((number, action)): Path<(String, String)>,
 ) -> Result<StatusCode, Problem> {
-    let no_instance = || Problem::new(Code::NOT_FOUND, "no such instance");
+    let no_instance = || Problem::new(Code::NotFound, "no such instance");
     let numbers = 1..=app.room.demo_instance_count();
     let number = number
         .parse()

@@ -16,9 +16,10 @@ use subtle::ConstantTimeEq as _;
 use tower_http::cors::CorsLayer;
 
 use super::scope;
+use crate::domain::code::Code;
 use crate::forwarding;
 use crate::service::pages;
-use crate::service::problem::{Code, Problem};
+use crate::service::problem::Problem;
 use crate::settings::{Scope, Settings, Token};
 
 /// The paths of the health probes, which skip all access checks. Load balancers may send any Host
@@ -96,14 +97,14 @@ fn check_access(policy: &AccessPolicy, request: &Request) -> Result<Option<Scope
     let authority = request_authority(request.uri(), request.headers())?;
     if !is_allowed_host(policy, &authority) {
         let detail = "the host name in the Host header is unknown: add it to STOCK_HOSTS";
-        return Err(Problem::new(Code::MISDIRECTED_REQUEST, detail));
+        return Err(Problem::new(Code::MisdirectedRequest, detail));
     }
     if policy.tokens.is_empty()
         && !is_origin_allowed_or_absent(policy, request.headers(), &authority)
     {
         let detail =
             "requests from other websites are rejected; add trusted origins to STOCK_ORIGINS";
-        return Err(Problem::new(Code::ORIGIN_NOT_ALLOWED, detail));
+        return Err(Problem::new(Code::OriginNotAllowed, detail));
     }
     // Serve the web pages without a token. They contain no data, and ask the user for a token
     // before they read any.
@@ -112,12 +113,12 @@ fn check_access(policy: &AccessPolicy, request: &Request) -> Result<Option<Scope
     }
     let Some(token) = bearer_token(request.headers()) else {
         let detail = "the request has no token; send one as `Authorization: Bearer …`";
-        return Err(Problem::new(Code::UNAUTHORIZED, detail));
+        return Err(Problem::new(Code::Unauthorized, detail));
     };
     let Some(scope) = find_token_scope(&policy.tokens, token) else {
         let detail = "the token is wrong or outdated: it matches neither STOCK_TOKENS nor \
                       STOCK_API_TOKEN on this instance";
-        return Err(Problem::new(Code::UNAUTHORIZED, detail));
+        return Err(Problem::new(Code::Unauthorized, detail));
     };
     scope::check_route(scope, request)?;
     Ok(Some(scope))
@@ -128,7 +129,7 @@ fn check_access(policy: &AccessPolicy, request: &Request) -> Result<Option<Scope
 fn request_authority(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
     let rejected = || {
         Problem::new(
-            Code::MISDIRECTED_REQUEST,
+            Code::MisdirectedRequest,
             "the request needs exactly one Host header",
         )
     };

@@ -26,11 +26,11 @@ use self::meters::HttpMetrics;
 use self::request_body::RequestBody;
 use self::slow_requests::SlowRequestLog;
 use super::access::{self, AccessPolicy};
+use crate::domain::code::Code;
 use crate::forwarding;
 use crate::metrics::GaugeIncrement;
 use crate::service::app::App;
 use crate::service::memory::BodyMemoryPool;
-use crate::service::problem::Code;
 use crate::service::problem::{self, Problem};
 use crate::settings::Token;
 
@@ -191,7 +191,7 @@ impl RequestLog {
         let status = response.status().as_u16();
         let took = self.started.elapsed();
         let code = response.extensions().get::<Code>();
-        let code = code.map(|code| code.name);
+        let code = code.map(|code| code.name());
         // Record the fields only if the line will be logged, because a span formats its fields at
         // once.
         if tracing::enabled!(target: LOG_TARGET, Level::INFO) {

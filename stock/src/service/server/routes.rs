@@ -20,7 +20,8 @@ use tower::ServiceExt as _;
 
 use super::access::{OverClientLimit, PROBE_PATHS};
 use super::layers;
-use crate::service::problem::{Code, Problem};
+use crate::domain::code::Code;
+use crate::service::problem::Problem;
 
 /// The router used during startup, and the one that replaces it.
 pub(in crate::service) struct Routes {
@@ -84,7 +85,7 @@ fn not_ready_router() -> Router {
     Router::new()
         .route("/healthz", any(async || Json(json!({"status": "ok"}))))
         .fallback(async move || {
-            Problem::unavailable(Code::NOT_READY, detail, Duration::from_secs(1))
+            Problem::unavailable(Code::NotReady, detail, Duration::from_secs(1))
         })
         .layer(from_fn(layers::serve_during_startup))
 }

@@ -3,7 +3,7 @@
 use axum::extract::{MatchedPath, Request};
 use axum::http::Method;
 
-use crate::service::problem::Code;
+use crate::domain::code::Code;
 use crate::service::problem::Problem;
 use crate::settings::Scope;
 
@@ -98,5 +98,5 @@ fn forbidden_problem(scope: Scope, request: &str) -> Problem {
         Scope::Admin => "do everything".to_owned(),
     };
     let detail = format!("{request} is forbidden: a token with the scope `{scope}` may {allowed}");
-    Problem::new(Code::FORBIDDEN, detail)
+    Problem::new(Code::Forbidden, detail)
 }

@@ -119,12 +119,29 @@ async fn an_order_is_pruned_whole_and_then_no_longer_counts_towards_customer_lim
     assert!(message.contains("the limit is 1"), "{message}");
     assert_eq!(
         (error.code().name(), error.line()),
-        ("insufficient_stock", Some(1))
+        ("limit_exceeded", Some(1))
     );
     assert_eq!(prune().await, 2);
     assert_eq!(order.status().await.unwrap(), None);
     next().await.unwrap();
     order.lock([("A", 1)]).customer("bob").await.unwrap();
+}
+
+#[apply(on_every_database)]
+async fn a_late_payment_over_a_limit_is_rejected_with_the_totals_of_its_order(backend: &Backend) {
+    let inventory = shop(backend).await;
+    let (late, other) = (inventory.order("1"), inventory.order("2"));
+    let lines = || [Line::new("A", 1).limit(1)];
+    let cart = late.lock(lines()).customer("ann");
+    cart.expires_in(HOUR).await.unwrap();
+    expire_all(backend).await;
+    other.lock(lines()).customer("ann").await.unwrap();
+
+    let error = late.reserve().lines([("A", 1)]).await.unwrap_err();
+    assert_eq!(error.code(), "limit_exceeded", "{error}");
+    assert_eq!((error.line(), error.available()), (Some(1), None));
+    let totals = error.order().expect("the order's totals");
+    assert_eq!((totals.locked, totals.expired), (0, Some(1)));
 }
 
 /// The statement is what an older release does to a hold whose levels end as they began.
@@ -196,7 +213,7 @@ async fn limits_expiry_and_paging_work_for_an_order_with_a_thousand_closed_holds
     till.reserve().lines([("A", 3)]).await.unwrap();
     assert_eq!(
         till.lock([("B", 1)]).await.unwrap_err().code(),
-        "insufficient_stock"
+        "limit_exceeded"
     );
     assert_eq!(till.deduct().await.unwrap().records.len(), 2);
 

@@ -29,6 +29,7 @@ async fn buy(
 #[track_caller]
 fn assert_exceeds_limit<T: std::fmt::Debug>(outcome: Result<T, Error>) {
     let error = outcome.unwrap_err();
+    assert_eq!(error.code(), "limit_exceeded");
     assert!(
         error.to_string().contains("of product 7, and the limit"),
         "{error}"

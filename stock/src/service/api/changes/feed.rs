@@ -7,9 +7,10 @@ use std::time::Duration;
 use tokio::sync::{Mutex, OnceCell};
 use tokio::time::{Instant, sleep_until, timeout};
 
+use crate::domain::code::Code;
 use crate::service::api::response::{ChangeList, LogItem};
 use crate::service::app::AppState;
-use crate::service::problem::{Code, Problem};
+use crate::service::problem::Problem;
 use crate::store::feed::{ChangeCursor, FeedHead};
 
 /// How often the head is read while consumers are waiting for changes.
@@ -135,7 +136,7 @@ impl HeadRead {
         let gone = |cause: &str| {
             let detail =
                 format!("{cause}: discard your copy, get a new cursor, and read all records again");
-            Problem::new(Code::CHANGES_PRUNED, detail)
+            Problem::new(Code::ChangesPruned, detail)
         };
         if !self.head.has_reached(&after) {
             return Err(gone(

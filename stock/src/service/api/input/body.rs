@@ -11,10 +11,11 @@ use serde_json::Value;
 use serde_path_to_error::Segment;
 
 use super::url_fields::{BodyFieldsInUrl, BodyOnlyFields};
+use crate::domain::code::Code;
 use crate::engine::{Wait, Waits};
 use crate::service::app::{App, WritePermit};
 use crate::service::memory::MemoryReservation;
-use crate::service::problem::{Code, Problem};
+use crate::service::problem::Problem;
 
 /// The `Content-Encoding` values that mean compression. Other values are ignored, because some
 /// clients put a charset in that header.
@@ -53,9 +54,7 @@ impl<T: DeserializeOwned + BodyOnlyFields + LineCount> FromRequest<App> for Body
         let read = read_body(request, app.settings.base.body_limit);
         let bytes = tokio::time::timeout(app.settings.base.request_timeout, read)
             .await
-            .map_err(|_| {
-                Problem::new(Code::REQUEST_TIMEOUT, "the body did not arrive in time")
-            })??;
+            .map_err(|_| Problem::new(Code::RequestTimeout, "the body did not arrive in time"))??;
         Waits::current().begin(Wait::Database);
         let text = check_encoding_and_strip_bom(&bytes)?;
         let body = parse(text);
@@ -86,7 +85,7 @@ fn require_uncompressed_json(headers: &HeaderMap) -> Result<(), Problem> {
     let subtype = media_type.strip_prefix("application/");
     if !subtype.is_some_and(|subtype| subtype == "json" || subtype.ends_with("+json")) {
         let detail = "the request needs a `Content-Type: application/json` header";
-        return Err(Problem::new(Code::UNSUPPORTED_MEDIA_TYPE, detail));
+        return Err(Problem::new(Code::UnsupportedMediaType, detail));
     }
     let encodings = text(CONTENT_ENCODING);
     let mut encodings = encodings.split(',').map(str::trim);
@@ -101,7 +100,7 @@ fn require_uncompressed_json(headers: &HeaderMap) -> Result<(), Problem> {
 async fn read_body(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     let too_large = || {
         let detail = format!("the body exceeds the limit of {limit} bytes");
-        Problem::new(Code::PAYLOAD_TOO_LARGE, detail)
+        Problem::new(Code::PayloadTooLarge, detail)
     };
     let announced = request.headers().get(CONTENT_LENGTH);
     let announced = announced.and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
@@ -114,7 +113,7 @@ async fn read_body(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     while let Some(part) = parts.next().await {
         let part = part.map_err(|error| {
             let detail = format!("failed to read the body: {error}");
-            Problem::new(Code::INVALID_JSON, detail)
+            Problem::new(Code::InvalidJson, detail)
         })?;
         if bytes.len() + part.len() > limit {
             return Err(too_large());
@@ -134,7 +133,7 @@ fn check_encoding_and_strip_bom(bytes: &[u8]) -> Result<&[u8], Problem> {
         [0x1F, 0x8B, ..] => Err(compression_problem("gzip")),
         [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [b'{', 0, ..] | [0, b'{', ..] => {
             let detail = "the body is UTF-16; send it as UTF-8";
-            Err(Problem::new(Code::UNSUPPORTED_MEDIA_TYPE, detail))
+            Err(Problem::new(Code::UnsupportedMediaType, detail))
         }
         _ => Ok(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes)),
     }
@@ -142,7 +141,7 @@ fn check_encoding_and_strip_bom(bytes: &[u8]) -> Result<&[u8], Problem> {
 
 fn compression_problem(compression: &str) -> Problem {
     let detail = format!("the body is compressed with {compression}; send it uncompressed");
-    Problem::new(Code::UNSUPPORTED_MEDIA_TYPE, detail)
+    Problem::new(Code::UnsupportedMediaType, detail)
 }
 
 fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
@@ -154,7 +153,7 @@ fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
 fn explain_parse_error<T: DeserializeOwned>(text: &[u8], error: &serde_json::Error) -> Problem {
     let invalid_json = |error: &dyn Display| {
         let detail = format!("Failed to parse the request body as JSON: {error}");
-        Problem::new(Code::INVALID_JSON, detail)
+        Problem::new(Code::InvalidJson, detail)
     };
     let mut parser = serde_json::Deserializer::from_slice(text);
     let Err(error) = serde_path_to_error::deserialize::<_, T>(&mut parser) else {

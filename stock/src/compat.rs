@@ -66,7 +66,7 @@ impl UnitOfWork {
     /// Returns a [`Rejection`] if the request cannot be applied. Nothing has changed in that case.
     pub fn apply(&mut self, request: &Request) -> Result<Answer, Rejection> {
         let decided = self.apply_or_replay(request);
-        Ok(decided.map_err(|rejected| rejected.rejection)?.answer)
+        decided.map_err(|rejected| rejected.rejection)
     }
 
     /// Returns everything that must be written, sorted by record.

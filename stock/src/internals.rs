@@ -17,7 +17,7 @@ pub mod domain {
     pub use crate::domain::record::row::{RowWrite, StockRow};
     pub use crate::domain::refusal::Refusal;
     pub use crate::domain::unit_of_work::changed::Changed;
-    pub use crate::domain::unit_of_work::result::Rejection;
+    pub use crate::domain::unit_of_work::rejection::Rejection;
     pub use crate::domain::unit_of_work::work::{UnitOfWork, Writes};
 }
 

@@ -41,8 +41,9 @@ pub use self::lists::Selection;
 pub use self::name::RecordName;
 pub use self::order::{LockOrder, MoveOrder, Order};
 pub use self::order_status::{LineStatus, OrderStatus};
-pub use self::order_totals::{ExpiredLine, OrderTotals};
+pub use self::order_totals::OrderTotals;
 pub use self::requests::EarlierAnswer;
+pub use crate::domain::hold::ExpiredLine;
 pub use crate::settings::RepositoryKind;
 
 use self::skus::SkuCache;

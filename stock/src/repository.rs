@@ -151,10 +151,7 @@ impl StockRepository for Engine {
 async fn without_details(
     result: impl Future<Output = JobResult>,
 ) -> Result<Answer, RepositoryError> {
-    Ok(result
-        .await
-        .map_err(JobError::into_repository_error)?
-        .answer)
+    result.await.map_err(JobError::into_repository_error)
 }
 
 /// Where a read has found its record: in one of the two caches, or in the database.

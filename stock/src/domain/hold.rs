@@ -83,6 +83,16 @@ pub struct Hold {
     pub lapsed: bool,
 }
 
+/// Units of a record that have expired, and that the order has not locked again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ExpiredLine {
+    /// The record.
+    pub key: StockKey,
+    /// The number of units, or `None` if an older version has changed the hold.
+    pub quantity: Option<u64>,
+}
+
 impl Hold {
     /// When the locked units expire, if this is stored.
     #[must_use]

@@ -11,7 +11,7 @@
 mod history;
 
 use crate::domain::hold::{Hold, HoldState};
-use crate::domain::operation::{Id, MAX_INTEGER, Operation, StockKey};
+use crate::domain::operation::{Id, MAX_INTEGER, Operation};
 use crate::domain::request::{Change, Customer};
 
 pub(crate) use self::history::describe_history_unless_all_locked;
@@ -45,14 +45,6 @@ pub(crate) struct HoldTotals {
     pub(crate) lost: u64,
     /// Lost units of the variant's other holds that were locked again in this record.
     pub(crate) replaced: u64,
-}
-
-/// Units of a record that an order has lost.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct LostLine {
-    pub(crate) key: StockKey,
-    /// `None` if the number is unknown.
-    pub(crate) quantity: Option<u64>,
 }
 
 impl From<Hold> for HoldRow {

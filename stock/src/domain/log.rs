@@ -5,7 +5,7 @@ pub(crate) mod audit;
 pub(crate) use self::audit::{Audit, LogSummary};
 use std::time::SystemTime;
 
-use crate::domain::hold_row::LostLine;
+use crate::domain::hold::ExpiredLine;
 use crate::domain::levels::StockLevels;
 use crate::domain::note::Note;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
@@ -78,7 +78,7 @@ pub(crate) struct FullEntry {
     pub(crate) note: Note,
     /// The units that the order had lost at that time. Set only in the first entry that a lock of
     /// a whole order writes.
-    pub(crate) lost_lines: Vec<LostLine>,
+    pub(crate) lost_lines: Vec<ExpiredLine>,
 }
 
 impl FullEntry {

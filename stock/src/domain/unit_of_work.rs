@@ -6,14 +6,15 @@ mod draft;
 mod limits;
 mod lines;
 mod losses;
+pub(crate) mod rejection;
 mod replace;
-pub(crate) mod result;
 mod state;
 mod whole_order;
 pub(crate) mod work;
 
-pub(crate) use self::result::{FullAnswer, Rejection, RejectionWithLine};
+pub(crate) use self::rejection::{Rejection, RejectionWithLine};
 pub(crate) use self::work::{Changeset, UnitOfWork, Writes};
+use crate::domain::hold::ExpiredLine;
 use crate::domain::record::StockRecord;
 use crate::domain::request::RequestId;
 
@@ -27,4 +28,7 @@ pub struct Answer {
     pub records: Vec<StockRecord>,
     /// Whether the request had been applied before.
     pub replayed: bool,
+    /// After a lock of a whole order: the units that the order has lost by expiry, and has not
+    /// locked again.
+    pub expired: Vec<ExpiredLine>,
 }

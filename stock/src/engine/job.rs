@@ -8,7 +8,7 @@ use super::waits::Waits;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{OrderId, Request, ResidentAccess};
-use crate::domain::unit_of_work::{FullAnswer, Rejection, RejectionWithLine};
+use crate::domain::unit_of_work::{Answer, Rejection, RejectionWithLine};
 use crate::store::conflict::ConflictCause;
 
 /// A request plus the context that each layer needs to run it. Other crates cannot name this type,
@@ -70,7 +70,7 @@ impl Job {
 }
 
 /// The records after a job was applied, or the reason why it failed.
-pub type JobResult = Result<FullAnswer, JobError>;
+pub type JobResult = Result<Answer, JobError>;
 
 /// Why a job failed. Other crates see a [`RepositoryError`] instead and cannot name this type, so
 /// it is free to gain variants.

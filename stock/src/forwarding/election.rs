@@ -368,12 +368,12 @@ mod tests {
     #[test]
     fn a_failure_to_commit_is_remembered_until_the_instance_commits_again() {
         let success = |replayed| {
-            let answer = Answer {
+            Ok(Answer {
                 request_id: RequestId::new("1").unwrap(),
                 records: Vec::new(),
                 replayed,
-            };
-            Ok(answer.into())
+                expired: Vec::new(),
+            })
         };
         let outage = StoreError::Unavailable(Arc::new(sqlx::Error::PoolTimedOut));
         let election = Election::new();

@@ -11,13 +11,13 @@ use serde::{Deserialize, Serialize};
 
 pub(super) use self::request::WireRequest;
 use crate::domain::code::Code;
+use crate::domain::hold::ExpiredLine;
 use crate::domain::hold::Refusal;
-use crate::domain::hold_row::LostLine;
 use crate::domain::levels::{LevelsError, StockLevels};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::Request;
-use crate::domain::unit_of_work::{Answer, FullAnswer, Rejection};
+use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::engine::{JobError, JobResult};
 
 /// The prefix of all paths between instances. These paths need no API token.
@@ -106,8 +106,9 @@ pub(super) type WireRecord = (u64, u64, WireKey, [u64; 3], u64);
 impl From<JobResult> for Reply {
     fn from(result: JobResult) -> Self {
         match result {
-            Ok(FullAnswer { answer, lost_lines }) => Self::Done {
-                lost: lost_lines
+            Ok(answer) => Self::Done {
+                lost: answer
+                    .expired
                     .iter()
                     .map(|line| (encode_key(line.key), line.quantity))
                     .collect(),
@@ -149,13 +150,11 @@ impl Reply {
                 records,
                 replayed,
                 lost,
-            } => Some(Ok(FullAnswer {
-                answer: Answer {
-                    request_id: request.request_id.clone(),
-                    records: parsed(records)?,
-                    replayed,
-                },
-                lost_lines: lost
+            } => Some(Ok(Answer {
+                request_id: request.request_id.clone(),
+                records: parsed(records)?,
+                replayed,
+                expired: lost
                     .into_iter()
                     .map(decode_lost_line)
                     .collect::<Option<_>>()?,
@@ -253,8 +252,8 @@ pub(super) fn decode_key([variant, warehouse]: WireKey) -> Option<StockKey> {
     StockKey::new(variant, warehouse).ok()
 }
 
-fn decode_lost_line((key, quantity): (WireKey, Option<u64>)) -> Option<LostLine> {
-    Some(LostLine {
+fn decode_lost_line((key, quantity): (WireKey, Option<u64>)) -> Option<ExpiredLine> {
+    Some(ExpiredLine {
         key: decode_key(key)?,
         quantity,
     })

@@ -6,12 +6,10 @@ use super::Inventory;
 use super::call::{Call, CallOptions};
 use super::error::Error;
 use super::line::Line;
-use super::order_totals::ExpiredLine;
 use crate::domain::code::Code;
-use crate::domain::hold_row::LostLine;
 use crate::domain::order::{OrderRequest, Verb};
 use crate::domain::request::{ExpiresIn, InvalidRequest, OrderId};
-use crate::domain::unit_of_work::{Answer, FullAnswer};
+use crate::domain::unit_of_work::Answer;
 use crate::repository::{BoxFuture, run_order};
 
 /// The advice given when a lock reuses a request id. It mentions `replace`, because a new id alone
@@ -91,20 +89,11 @@ impl Inventory {
     ///
     /// As with [`apply`](Self::apply), the request may still be applied.
     pub(crate) async fn apply_order(&self, request: OrderRequest) -> Result<Answer, Error> {
-        Ok(self.apply_order_with_lost_lines(request).await?.answer)
-    }
-
-    /// Like [`apply_order`](Self::apply_order), but also returns the lines that the order has lost
-    /// to expiry.
-    pub(crate) async fn apply_order_with_lost_lines(
-        &self,
-        request: OrderRequest,
-    ) -> Result<FullAnswer, Error> {
         let keys = request.first_key_of_each_line();
         let order_id = request.order_id.clone();
         let is_lock = matches!(request.verb, Verb::Lock { .. });
         let error = match run_order(self.repository(), request).await {
-            Ok(full) => return Ok(full),
+            Ok(answer) => return Ok(answer),
             Err(job_error) => Error::from_job_error(job_error, &keys),
         };
         Err(match error.code() {
@@ -337,21 +326,6 @@ impl Call<'_, LockOrder> {
     pub fn replace(mut self) -> Self {
         self.action.replace = true;
         self
-    }
-
-    /// Sends the lock. Returns its response, and the units that the order has lost by expiry and
-    /// not locked again.
-    ///
-    /// # Cancel safety
-    ///
-    /// As with any [`Call`], the request may still be applied.
-    pub async fn with_expired(self) -> Result<(Answer, Vec<ExpiredLine>), Error> {
-        let full = self
-            .inventory
-            .apply_order_with_lost_lines(self.build_request().await?)
-            .await?;
-        let line = |LostLine { key, quantity }| ExpiredLine { key, quantity };
-        Ok((full.answer, full.lost_lines.into_iter().map(line).collect()))
     }
 
     /// Checks the call and looks up its SKUs. Returns its request without sending it.

@@ -2,7 +2,6 @@
 
 use crate::domain::hold::Held;
 use crate::domain::hold_row::{HoldRow, HoldTotals};
-use crate::domain::operation::StockKey;
 
 /// What has become of all units of an order. The five totals are `None` once an older version has
 /// changed a hold.
@@ -47,14 +46,4 @@ impl OrderTotals {
             returned: total(|totals| totals.returned),
         }
     }
-}
-
-/// Units of a record that have expired, and that the order has not locked again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ExpiredLine {
-    /// The record.
-    pub key: StockKey,
-    /// The number of units, or `None` if an older version has changed the hold.
-    pub quantity: Option<u64>,
 }

@@ -48,7 +48,7 @@ impl Inventory {
             keys.push(change.key);
         }
         match self.repository().run(Job::new(request)).await {
-            Ok(full) => Ok(full.answer),
+            Ok(answer) => Ok(answer),
             Err(job_error) => Err(self
                 .explain_error(Error::from_job_error(job_error, &keys))
                 .await),
@@ -65,11 +65,8 @@ impl Inventory {
     ) -> Vec<Result<Answer, Error>> {
         let jobs = requests.map(Job::new).collect();
         let results = self.repository().run_together(jobs).await.into_iter();
-        let to_answer = |result: crate::engine::JobResult| match result {
-            Ok(full) => Ok(full.answer),
-            Err(job_error) => Err(Error::from_job_error(job_error, &[])),
-        };
-        results.map(to_answer).collect()
+        let to_error = |job_error| Error::from_job_error(job_error, &[]);
+        results.map(|result| result.map_err(to_error)).collect()
     }
 
     /// Adds context to an error: the order's totals if the order lacks the units, or the warehouses

@@ -3,7 +3,6 @@
 //! A change continues if its client disconnects, and keeps its write permit until it is done. Reads
 //! have separate permits, so they never wait for changes.
 
-use std::borrow::Borrow;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -172,18 +171,18 @@ impl AppState {
     /// Runs the change with this request id, and counts its outcome in the metrics. The change
     /// keeps running if the client disconnects. If the request times out, its outcome is reported
     /// as unknown.
-    pub(super) async fn run_change_and_count_outcome<T: Borrow<Answer> + Send + 'static>(
+    pub(super) async fn run_change_and_count_outcome(
         &self,
         permit: WritePermit,
         id: RequestId,
-        work: impl Future<Output = Result<T, Error>> + Send + 'static,
-    ) -> Result<T, Problem> {
+        work: impl Future<Output = Result<Answer, Error>> + Send + 'static,
+    ) -> Result<Answer, Problem> {
         failpoint::leak_if_planted();
         let requests = self.room.requests.clone();
         let started = Instant::now();
         let work = work.inspect(move |answer| {
             requests.record_outcome_and_latency(
-                answer.as_ref().map(T::borrow).map_err(Error::kind),
+                answer.as_ref().map_err(Error::kind),
                 started.elapsed(),
             );
         });

@@ -17,7 +17,7 @@ use std::time::Duration;
 use super::db::row::{Row, damaged_column_error};
 use super::db::statement::{Hex, Sql, Statement, Value, unhex};
 use super::{Store, StoreError, Transaction};
-use crate::domain::hold_row::LostLine;
+use crate::domain::hold::ExpiredLine;
 use crate::domain::log::{FullEntry, LogEntry};
 use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Quantity, StockKey};
@@ -175,18 +175,18 @@ pub(super) fn parse_full_entry(row: &Row) -> Result<FullEntry, StoreError> {
 }
 
 /// Reads what [`lost_lines_value`] has written.
-fn parse_lost_lines(json: &str) -> Option<Vec<LostLine>> {
+fn parse_lost_lines(json: &str) -> Option<Vec<ExpiredLine>> {
     let lines: Vec<(u64, u64, Option<u64>)> = serde_json::from_str(json).ok()?;
     let lines = lines.into_iter().map(|(variant, warehouse, quantity)| {
         let key = StockKey::new(variant, warehouse).ok()?;
-        Some(LostLine { key, quantity })
+        Some(ExpiredLine { key, quantity })
     });
     lines.collect()
 }
 
 /// Encodes each line's variant, warehouse and quantity as JSON. Returns NULL if there are no lines.
-fn lost_lines_value(lines: &[LostLine]) -> Value<'static> {
-    let numbers = |LostLine { key, quantity }: &LostLine| {
+fn lost_lines_value(lines: &[ExpiredLine]) -> Value<'static> {
+    let numbers = |ExpiredLine { key, quantity }: &ExpiredLine| {
         (key.variant_id.get(), key.warehouse_id.get(), *quantity)
     };
     let json = || serde_json::json!(Vec::from_iter(lines.iter().map(numbers))).to_string();

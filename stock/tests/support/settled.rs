@@ -35,7 +35,7 @@ impl StockRepository for Settled {
 
     fn run(&self, job: Job) -> BoxFuture<'_, JobResult> {
         let request = Arc::unwrap_or_clone(job.request);
-        Box::pin(async { Ok(self.apply_and_settle(request).await?.into()) })
+        Box::pin(async { Ok(self.apply_and_settle(request).await?) })
     }
 
     fn get(&self, key: StockKey) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use super::changed::Changed;
-use super::result::Rejection;
+use super::rejection::Rejection;
 use super::state::{HoldKey, State, TrackedHold};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::Refusal;

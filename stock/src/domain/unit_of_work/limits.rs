@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::{AppliedChange, Draft};
-use super::result::{Rejection, RejectionWithLine};
+use super::rejection::{Rejection, RejectionWithLine};
 use crate::domain::customer::{CustomerRow, LimitCheck};
 use crate::domain::hold::Refusal;
 use crate::domain::operation::{Id, Operation};

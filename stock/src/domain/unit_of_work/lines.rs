@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::draft::{Draft, Edits};
-use super::result::{Rejection, RejectionWithLine};
+use super::rejection::{Rejection, RejectionWithLine};
 use crate::domain::hold::{Held, HoldState, Refusal};
 use crate::domain::hold_row::{HoldRow, lost_units_per_hold};
 use crate::domain::levels::LevelsError;

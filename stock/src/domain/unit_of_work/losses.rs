@@ -1,9 +1,10 @@
 //! Updates an order's expired units after a lock of the whole order or a late payment.
 
 use super::draft::Draft;
-use super::result::Rejection;
+use super::rejection::Rejection;
+use crate::domain::hold::ExpiredLine;
 use crate::domain::hold::HoldState;
-use crate::domain::hold_row::{HoldRow, LostLine, lost_units_per_hold};
+use crate::domain::hold_row::{HoldRow, lost_units_per_hold};
 use crate::domain::operation::Id;
 use crate::domain::request::{MAX_ORDER_RECORDS, WholeOrder};
 
@@ -67,14 +68,14 @@ impl Draft<'_> {
 
     /// What the order has lost, sorted by record. Must be called before
     /// [`finish_order_lock`](Self::finish_order_lock).
-    pub(super) fn lost_lines(&self, order: &WholeOrder) -> Vec<LostLine> {
+    pub(super) fn lost_lines(&self, order: &WholeOrder) -> Vec<ExpiredLine> {
         let mut lines = Vec::new();
         for holds in self.holds_of(&order.order_id).chunk_by(is_same_variant) {
             let is_known = holds.iter().all(|row| row.totals.is_some());
             for (row, lost) in holds.iter().zip(lost_units_per_hold(holds)) {
                 let has_expired = row.hold.lapsed || row.hold.state == HoldState::Expired;
                 if lost > 0 || (row.totals.is_none() && has_expired) {
-                    lines.push(LostLine {
+                    lines.push(ExpiredLine {
                         key: row.hold.key,
                         quantity: is_known.then_some(lost),
                     });

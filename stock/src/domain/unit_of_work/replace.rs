@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::draft::Draft;
-use super::result::{Rejection, RejectionWithLine};
+use super::rejection::{Rejection, RejectionWithLine};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::{Expiry, HoldState, Refusal};
 use crate::domain::hold_row::HoldRow;

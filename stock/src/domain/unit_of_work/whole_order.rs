@@ -1,6 +1,6 @@
 //! Which units a request for a whole order moves, and when it is rejected.
 
-use super::result::Rejection;
+use super::rejection::Rejection;
 use crate::domain::hold::{Held, Hold, HoldState, Refusal};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::levels::LevelsError;

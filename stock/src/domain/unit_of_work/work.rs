@@ -17,7 +17,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::request::{Change, OrderKind, Request, RequestId, WholeOrder};
 
-use super::{Answer, FullAnswer, Rejection, RejectionWithLine};
+use super::{Answer, Rejection, RejectionWithLine};
 
 /// The rows that a transaction has read, and the changes made to them so far. A row that is missing
 /// here is treated as missing from the database.
@@ -75,7 +75,7 @@ impl UnitOfWork {
     pub(crate) fn apply_or_replay(
         &mut self,
         request: &Request,
-    ) -> Result<FullAnswer, RejectionWithLine> {
+    ) -> Result<Answer, RejectionWithLine> {
         let request_id = request.request_id.clone();
         let known = self.entries_by_request.get(&request_id).cloned();
         let replayed = known.is_some();
@@ -97,15 +97,12 @@ impl UnitOfWork {
             }
         };
         let first = self.entries[entries].first();
-        Ok(FullAnswer {
-            lost_lines: first
-                .map(|entry| entry.lost_lines.clone())
-                .unwrap_or_default(),
-            answer: Answer {
-                request_id,
-                records,
-                replayed,
-            },
+        let expired = first.map(|entry| entry.lost_lines.clone());
+        Ok(Answer {
+            request_id,
+            records,
+            replayed,
+            expired: expired.unwrap_or_default(),
         })
     }
 

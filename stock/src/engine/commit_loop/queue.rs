@@ -146,7 +146,7 @@ async fn respond_before_commit(
             request_id,
             records: Vec::new(),
             replayed: false,
-        }
-        .into()),
+            expired: Vec::new(),
+        }),
     }
 }

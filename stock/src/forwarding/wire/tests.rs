@@ -199,15 +199,15 @@ fn results() -> Vec<JobResult> {
     let key = stock_key([1, 2]);
     let records = vec![decode_record((102, 11, [1, 2], [3, 4, 5], 6)).unwrap()];
     let request_id = RequestId::new("lock").unwrap();
-    let done = |replayed, lost_lines| {
-        let answer = Answer {
+    let done = |replayed, expired| {
+        Ok(Answer {
             request_id: request_id.clone(),
             records: records.clone(),
             replayed,
-        };
-        Ok(FullAnswer { answer, lost_lines })
+            expired,
+        })
     };
-    let lost = [Some(2), None].map(|quantity| LostLine { key, quantity });
+    let lost = [Some(2), None].map(|quantity| ExpiredLine { key, quantity });
     let mut results = vec![done(false, Vec::new()), done(true, lost.to_vec())];
     results.extend(shortages().map(|shortage| {
         let rejected = Rejection::refused(key, shortage).at_line(1);

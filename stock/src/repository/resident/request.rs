@@ -169,8 +169,8 @@ impl Resident {
                     request_id: request.request_id.clone(),
                     records,
                     replayed: false,
-                }
-                .into())
+                    expired: Vec::new(),
+                })
             }
             TakeResult::TooFewUnits(rows) => self.reject_or_replay(request, &rows).await,
             TakeResult::KnownId => self.handle_known_id(request).await,

@@ -20,7 +20,6 @@ use super::response::Records;
 use crate::domain::code::Code;
 use crate::domain::operation::Id;
 use crate::domain::order::OrderRequest;
-use crate::domain::unit_of_work::FullAnswer;
 use crate::inventory::{Call, MoveOrder, Order};
 use crate::service::app::{App, WritePermit};
 use crate::service::problem::Problem;
@@ -228,14 +227,14 @@ async fn run_order_request(
     let id = request.request_id.clone();
     let orders = std::iter::repeat(Some(request.order_id.clone()));
     let inventory = app.inventory.clone();
-    let work = async move { inventory.apply_order_with_lost_lines(request).await };
-    let FullAnswer { answer, lost_lines } =
-        match app.run_change_and_count_outcome(permit, id, work).await {
-            Ok(answer) => answer,
-            Err(problem) => {
-                return Err(skus.describe_failing_record(app, problem, &keys).await);
-            }
-        };
+    let work = async move { inventory.apply_order(request).await };
+    let mut answer = match app.run_change_and_count_outcome(permit, id, work).await {
+        Ok(answer) => answer,
+        Err(problem) => {
+            return Err(skus.describe_failing_record(app, problem, &keys).await);
+        }
+    };
+    let lost_lines = std::mem::take(&mut answer.expired);
     let shown = answer.records.iter().map(|record| record.key);
     let shown = shown.chain(lost_lines.iter().map(|line| line.key));
     let variant_ids = shown.map(|key| key.variant_id).collect();

@@ -190,7 +190,7 @@ async fn the_library_replaces_carts_cancels_orders_and_reports_expired_lines(bac
     let hour = Duration::from_secs(3_600);
     order.lock([("A", 2)]).expires_in(hour).await.unwrap();
     expire_all(backend).await;
-    let (_, expired) = order.lock([("B", 1)]).with_expired().await.unwrap();
+    let expired = order.lock([("B", 1)]).await.unwrap().expired;
     assert_eq!(
         Vec::from_iter(expired.iter().map(|it| (it.key, it.quantity))),
         [(a, Some(2))]

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::domain::hold_row::LostLine;
+use crate::domain::hold;
 use crate::domain::sku::Sku;
 use crate::inventory::{LineStatus, OrderStatus};
 use crate::service::api::response::{Records, format_timestamp};
@@ -103,7 +103,7 @@ pub(super) struct ExpiredLine {
 }
 
 impl ExpiredLine {
-    pub(super) fn new(line: &LostLine, sku: Option<&Sku>) -> Self {
+    pub(super) fn new(line: &hold::ExpiredLine, sku: Option<&Sku>) -> Self {
         Self {
             sku: sku.map(Sku::to_string),
             variant_id: line.key.variant_id.get(),

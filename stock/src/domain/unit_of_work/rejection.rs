@@ -1,12 +1,7 @@
-//! The result of a request: its full answer, or the reason why it was not applied.
+//! Why a request was not applied.
 
-use std::borrow::Borrow;
-use std::ops::{Deref, DerefMut};
-
-use super::Answer;
 use crate::domain::code::Code;
 use crate::domain::hold::Refusal;
-use crate::domain::hold_row::LostLine;
 use crate::domain::operation::StockKey;
 use crate::domain::request::{OrderId, RequestId};
 
@@ -110,41 +105,5 @@ impl From<Rejection> for RejectionWithLine {
     fn from(rejection: Rejection) -> Self {
         let line = None;
         Self { rejection, line }
-    }
-}
-
-/// An [`Answer`] plus the fields that cannot be added to that public type. Other crates cannot name
-/// this type, so it is free to gain fields.
-#[derive(Debug, Clone)]
-pub struct FullAnswer {
-    pub(crate) answer: Answer,
-    /// The units that the order has lost. Set only for a lock of a whole order.
-    pub(crate) lost_lines: Vec<LostLine>,
-}
-
-impl From<Answer> for FullAnswer {
-    fn from(answer: Answer) -> Self {
-        let lost_lines = Vec::new();
-        Self { answer, lost_lines }
-    }
-}
-
-impl Deref for FullAnswer {
-    type Target = Answer;
-
-    fn deref(&self) -> &Answer {
-        &self.answer
-    }
-}
-
-impl DerefMut for FullAnswer {
-    fn deref_mut(&mut self) -> &mut Answer {
-        &mut self.answer
-    }
-}
-
-impl Borrow<Answer> for FullAnswer {
-    fn borrow(&self) -> &Answer {
-        &self.answer
     }
 }

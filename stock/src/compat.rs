@@ -19,7 +19,7 @@
 
 use crate::domain::hold::Hold;
 use crate::domain::hold_row::HoldRow;
-use crate::domain::log::{FullEntry, LogEntry};
+use crate::domain::log::LogEntry;
 use crate::domain::request::{Change, OrderId, Request};
 use crate::domain::unit_of_work::{Answer, Changeset, Rejection, UnitOfWork, Writes};
 use crate::store::{StoreError, Transaction};
@@ -36,7 +36,7 @@ impl UnitOfWork {
     /// Sets the log entries of all requests that were applied earlier. The entries of one request
     /// are together, in the order of their position. Must be called before any request is applied.
     pub fn put_known(&mut self, entries: Vec<LogEntry>) {
-        self.put_logged_entries(entries.into_iter().map(FullEntry::from).collect());
+        self.put_logged_entries(entries);
     }
 
     /// The holds that these requests need, sorted and without duplicates. A request for a whole
@@ -76,7 +76,7 @@ impl UnitOfWork {
         let entries = changeset.entries.into_iter();
         Writes {
             rows: changeset.rows,
-            entries: entries.map(|entry| entry.change).collect(),
+            entries: entries.collect(),
             holds: changeset.holds.into_iter().map(|row| row.hold).collect(),
         }
     }
@@ -99,7 +99,7 @@ impl Transaction {
     #[cfg(feature = "internals")]
     pub async fn append(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
         let changeset = Changeset {
-            entries: entries.iter().cloned().map(FullEntry::from).collect(),
+            entries: entries.to_vec(),
             ..Changeset::default()
         };
         self.save(&changeset).await
@@ -110,12 +110,7 @@ impl Transaction {
     pub async fn put(&mut self, writes: &Writes) -> Result<(), StoreError> {
         let changeset = Changeset {
             rows: writes.rows.clone(),
-            entries: writes
-                .entries
-                .iter()
-                .cloned()
-                .map(FullEntry::from)
-                .collect(),
+            entries: writes.entries.clone(),
             holds: writes.holds.iter().cloned().map(HoldRow::from).collect(),
             customer_rows: Vec::new(),
         };

@@ -41,6 +41,11 @@ pub struct LogEntry {
     pub fence: Option<u64>,
     /// The version of the record after the change. A record has one entry for each version.
     pub version: u64,
+    /// The reason and the reference.
+    pub note: Note,
+    /// The units that the order had lost at that time. Set only in the first entry that a lock of
+    /// a whole order writes.
+    pub(crate) lost_lines: Vec<ExpiredLine>,
 }
 
 impl LogEntry {
@@ -58,6 +63,20 @@ impl LogEntry {
             && self.expires_in == change.expires_in
     }
 
+    /// Whether this entry was written for an identical change, in a request with this fingerprint.
+    pub(crate) fn matches(&self, change: &Change, fingerprint: Option<&str>) -> bool {
+        self.is_of(change) && self.note == change.note_with_fingerprint(fingerprint)
+    }
+
+    /// The same entry without its note and its lost lines.
+    pub(crate) fn without_notes(self) -> Self {
+        Self {
+            note: Note::default(),
+            lost_lines: Vec::new(),
+            ..self
+        }
+    }
+
     /// The record after the change.
     pub(crate) fn record_after(&self, product_id: Id) -> StockRecord {
         StockRecord {
@@ -66,34 +85,6 @@ impl LogEntry {
             key: self.key,
             levels: self.after,
             version: self.version,
-        }
-    }
-}
-
-/// Everything that the log stores about one change. [`LogEntry`] is public and cannot gain fields,
-/// so new columns go here.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct FullEntry {
-    pub(crate) change: LogEntry,
-    pub(crate) note: Note,
-    /// The units that the order had lost at that time. Set only in the first entry that a lock of
-    /// a whole order writes.
-    pub(crate) lost_lines: Vec<ExpiredLine>,
-}
-
-impl FullEntry {
-    /// Whether this entry was written for an identical change, in a request with this fingerprint.
-    pub(crate) fn matches(&self, change: &Change, fingerprint: Option<&str>) -> bool {
-        self.change.is_of(change) && self.note == change.note_with_fingerprint(fingerprint)
-    }
-}
-
-impl From<LogEntry> for FullEntry {
-    fn from(change: LogEntry) -> Self {
-        Self {
-            change,
-            note: Note::default(),
-            lost_lines: Vec::new(),
         }
     }
 }
@@ -108,28 +99,4 @@ pub struct LoggedEntry {
     pub created_at: SystemTime,
     /// The content.
     pub entry: LogEntry,
-}
-
-/// An entry from the log, with the reason and the reference of its change.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct NotedEntry {
-    /// The number in the database.
-    pub id: u64,
-    /// When it was written, by the database's clock.
-    pub created_at: SystemTime,
-    /// The content.
-    pub entry: LogEntry,
-    /// The reason and the reference.
-    pub note: Note,
-}
-
-impl From<NotedEntry> for LoggedEntry {
-    fn from(noted: NotedEntry) -> Self {
-        Self {
-            id: noted.id,
-            created_at: noted.created_at,
-            entry: noted.entry,
-        }
-    }
 }

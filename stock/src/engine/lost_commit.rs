@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::domain::log::{FullEntry, LogEntry};
+use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::RowWrite;
 use crate::error_chain::chain;
@@ -21,10 +21,13 @@ const INITIAL_LOG_SEARCH_RETRY_DELAY: Duration = Duration::from_millis(5);
 /// another transaction keeps that row locked, the next attempt takes the next entry.
 pub(super) async fn check_if_committed(
     store: &Store,
-    entries: &[FullEntry],
+    entries: &[LogEntry],
     commit_error: &StoreError,
 ) -> Option<bool> {
-    let entries: Vec<_> = entries.iter().map(|entry| entry.change.clone()).collect();
+    // Compare without the notes. They are free text, and if the database returned one in another
+    // form, a committed transaction would look as if it had been rolled back.
+    let entries = entries.iter().cloned().map(LogEntry::without_notes);
+    let entries: Vec<_> = entries.collect();
     tracing::warn!(
         error = %chain(commit_error),
         entries = entries.len(),
@@ -65,7 +68,8 @@ async fn are_all_logged(
     let rows = transaction.lock_rows(&[key]).await?;
     let firsts = entries.iter().filter(|entry| entry.position == 0);
     let ids: Vec<_> = firsts.map(|entry| entry.request_id.clone()).collect();
-    let mut found = transaction.find_requests(&ids).await?;
+    let found = transaction.find_requests(&ids).await?.into_iter();
+    let mut found: Vec<_> = found.map(LogEntry::without_notes).collect();
     found.sort_unstable_by_key(|entry| (entry.key, entry.version));
     // Rewrite the row unchanged and commit, before trusting the log entries that were found. The
     // earlier COMMIT, whose response was lost, can be visible before it is on disk. Commits reach

@@ -27,7 +27,7 @@ use super::error::RepositoryError;
 use super::job::{Job, JobError, JobResult};
 use super::lost_commit::check_if_committed;
 use super::waits::Wait;
-use crate::domain::log::FullEntry;
+use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::RowWrite;
 use crate::domain::unit_of_work::{Changeset, UnitOfWork};
@@ -202,7 +202,7 @@ impl Batch<'_, '_> {
     async fn lock_and_write(
         &mut self,
         transaction: &mut Transaction,
-    ) -> Result<(Vec<JobResult>, Option<Vec<FullEntry>>), StoreError> {
+    ) -> Result<(Vec<JobResult>, Option<Vec<LogEntry>>), StoreError> {
         self.begin_wait_for_all_jobs(Wait::Rows);
         let locked = steps_in_use::lock(self, transaction).await?;
         self.begin_wait_for_all_jobs(Wait::Database);

@@ -7,7 +7,7 @@ use super::error::Error;
 use super::name::RecordName;
 use super::reads::WriteBackScope;
 use crate::domain::hold::Hold;
-use crate::domain::log::NotedEntry;
+use crate::domain::log::LoggedEntry;
 use crate::domain::operation::{Id, MAX_INTEGER, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::OrderId;
@@ -94,7 +94,7 @@ impl Selection {
 
 /// A page of the feed.
 pub(crate) struct ChangePage {
-    pub(crate) items: Vec<WithSku<NotedEntry>>,
+    pub(crate) items: Vec<WithSku<LoggedEntry>>,
     pub(crate) next: ChangeCursor,
 }
 
@@ -222,9 +222,9 @@ impl Inventory {
         name: impl Into<RecordName>,
         cursor: Option<u64>,
         size: PageSize,
-    ) -> Result<Page<WithSku<NotedEntry>>, Error> {
+    ) -> Result<Page<WithSku<LoggedEntry>>, Error> {
         let key = self.key(name).await?;
-        let page = self.store().history(key, cursor, size);
+        let page = self.store().logs(key, cursor, size);
         let page = self
             .write_back_then_read(WriteBackScope::Record(key), page)
             .await?;

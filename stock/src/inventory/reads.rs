@@ -11,7 +11,7 @@ use super::error::Error;
 use crate::cache::Cached;
 use crate::domain::hold::Hold;
 use crate::domain::hold_row::HoldRow;
-use crate::domain::log::{LogEntry, NotedEntry};
+use crate::domain::log::{LogEntry, LoggedEntry};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::RequestId;
@@ -130,7 +130,7 @@ impl NoteVersions for LogEntry {
     }
 }
 
-impl NoteVersions for NotedEntry {
+impl NoteVersions for LoggedEntry {
     fn note_versions(&self, cache: &Cached) {
         self.entry.note_versions(cache);
     }

@@ -11,7 +11,7 @@ use super::records::{self, RowLockWait};
 use super::{StoreError, Transaction, facts, holds, log};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold_row::HoldRow;
-use crate::domain::log::FullEntry;
+use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::request::Request;
@@ -38,7 +38,7 @@ pub(crate) struct LockedData {
     pub(crate) customer_rows: Vec<CustomerRow>,
     /// The log entries of requests that were applied earlier, which identify retries. They are
     /// grouped by request, and in order within each request.
-    pub(crate) logged: Vec<FullEntry>,
+    pub(crate) logged: Vec<LogEntry>,
     /// The forwarding fence, if it was needed. It is not locked, so the commit has to check it
     /// again.
     pub(crate) fence: u64,
@@ -119,7 +119,7 @@ impl Transaction {
                     rows: locked_rows,
                     holds,
                     customer_rows,
-                    logged: log::sorted_by_request(parse_rows(&logged, log::parse_full_entry)?),
+                    logged: log::sorted_by_request(parse_rows(&logged, log::parse_entry)?),
                     fence: facts::parse_forwarding_fence(&fence)?,
                 }));
             }

@@ -6,6 +6,7 @@ use super::skus::{self, SkuBinding};
 use super::{Creation, Store, StoreError, Transaction};
 use crate::domain::levels::StockLevels;
 use crate::domain::log::LogEntry;
+use crate::domain::note::Note;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::record::{RowWrite, StockRecord};
 use crate::domain::request::RequestId;
@@ -111,7 +112,7 @@ impl Transaction {
             return Err(ConflictCause::RowMissing.into());
         }
         let records: Vec<_> = inserted.into_iter().map(|row| row.record).collect();
-        let entries: Vec<_> = records.iter().map(creation_entry).map(Into::into).collect();
+        let entries: Vec<_> = records.iter().map(creation_entry).collect();
         let statements = self.log_insert_statements(&entries);
         self.execute_all(statements).await?;
         Ok(records)
@@ -133,5 +134,7 @@ fn creation_entry(record: &StockRecord) -> LogEntry {
         after: record.levels,
         fence: None,
         version: record.version,
+        note: Note::default(),
+        lost_lines: Vec::new(),
     }
 }

@@ -15,9 +15,9 @@ use super::db::pool::Pool;
 use super::db::row::Row;
 use super::db::session::Session;
 use super::db::statement::{Sql, Statement};
-use super::log::lists::{parse_noted_entry, select_in_id_range};
+use super::log::lists::{parse_logged_entry, select_in_id_range};
 use super::{Store, StoreError};
-use crate::domain::log::NotedEntry;
+use crate::domain::log::LoggedEntry;
 
 pub(crate) use self::cursor::ChangeCursor;
 pub(super) use self::data_loss::LogWatermark;
@@ -58,7 +58,7 @@ impl FeedHead {
 #[derive(Debug)]
 pub(crate) struct FeedPage {
     /// Sorted by number, which also puts each record's entries in version order.
-    pub(crate) entries: Vec<NotedEntry>,
+    pub(crate) entries: Vec<LoggedEntry>,
     pub(crate) next: ChangeCursor,
 }
 
@@ -134,7 +134,7 @@ impl Store {
 async fn read_page(
     session: &mut Session,
     numbers: &ChangeCursor,
-) -> Result<Vec<NotedEntry>, StoreError> {
+) -> Result<Vec<LoggedEntry>, StoreError> {
     let mut entries = Vec::new();
     for range in numbers.ranges() {
         for row in session
@@ -144,7 +144,7 @@ async fn read_page(
             ))
             .await?
         {
-            entries.push(parse_noted_entry(&row)?);
+            entries.push(parse_logged_entry(&row)?);
         }
         if entries.len() == MAX_ENTRIES_PER_RESPONSE {
             break;

@@ -18,7 +18,7 @@ use super::db::row::{Row, damaged_column_error};
 use super::db::statement::{Hex, Sql, Statement, Value, unhex};
 use super::{Store, StoreError, Transaction};
 use crate::domain::hold::ExpiredLine;
-use crate::domain::log::{FullEntry, LogEntry};
+use crate::domain::log::LogEntry;
 use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Quantity, StockKey};
 use crate::domain::request::{ExpiresIn, OrderId, RequestId};
@@ -84,8 +84,8 @@ impl Store {
     /// Returns the log entries of these requests, grouped by request and in order within each.
     /// Locks nothing, so a request that is being applied may appear a moment later.
     pub async fn find_requests(&self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
-        Ok(without_notes(
-            self.query_rows(select_by_requests(ids), parse_full_entry)
+        Ok(sorted_by_request(
+            self.query_rows(select_by_requests(ids), parse_entry)
                 .await?,
         ))
     }
@@ -108,8 +108,8 @@ impl Transaction {
     /// Returns the log entries of these requests, grouped by request and in order within each. If
     /// their rows were locked beforehand, no other transaction can apply any of the requests.
     pub async fn find_requests(&mut self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
-        Ok(without_notes(
-            self.query_rows(select_by_requests(ids), parse_full_entry)
+        Ok(sorted_by_request(
+            self.query_rows(select_by_requests(ids), parse_entry)
                 .await?,
         ))
     }
@@ -117,10 +117,10 @@ impl Transaction {
     /// Returns the statements that add these entries. The caller runs them in this transaction.
     pub(super) fn log_insert_statements<'a>(
         &mut self,
-        entries: &'a [FullEntry],
+        entries: &'a [LogEntry],
     ) -> Vec<Statement<'a>> {
         if let Some(entry) = entries.last() {
-            self.session.identify_commit_by((&entry.change).into());
+            self.session.identify_commit_by(entry.into());
         }
         let statements = entries.chunks(MAX_ENTRIES_PER_INSERT).map(|entries| {
             let rows = Value::Tuples(entries.iter().map(entry_values).collect());
@@ -145,17 +145,12 @@ pub(super) fn select_by_requests(ids: &[RequestId]) -> Statement<'_> {
 }
 
 /// Sorts entries by request, and those of a request in the order of its changes.
-pub(super) fn sorted_by_request(mut entries: Vec<FullEntry>) -> Vec<FullEntry> {
-    entries.sort_unstable_by_key(|entry| (entry.change.request_id.clone(), entry.change.position));
+pub(super) fn sorted_by_request(mut entries: Vec<LogEntry>) -> Vec<LogEntry> {
+    entries.sort_unstable_by_key(|entry| (entry.request_id.clone(), entry.position));
     entries
 }
 
-fn without_notes(entries: Vec<FullEntry>) -> Vec<LogEntry> {
-    let entries = sorted_by_request(entries).into_iter();
-    entries.map(|entry| entry.change).collect()
-}
-
-pub(super) fn parse_full_entry(row: &Row) -> Result<FullEntry, StoreError> {
+pub(super) fn parse_entry(row: &Row) -> Result<LogEntry, StoreError> {
     let note = Note {
         reason: row.optional_string("reason")?.map(Reason::new_unchecked),
         reference: row
@@ -167,10 +162,10 @@ pub(super) fn parse_full_entry(row: &Row) -> Result<FullEntry, StoreError> {
         let lines = parse_lost_lines(&json);
         lines.ok_or_else(|| damaged_column_error("lost_lines", &json))
     });
-    Ok(FullEntry {
-        change: parse_entry_without_notes(row)?,
+    Ok(LogEntry {
         note,
         lost_lines: lost_lines.transpose()?.unwrap_or_default(),
+        ..parse_entry_without_notes(row)?
     })
 }
 
@@ -224,38 +219,35 @@ fn parse_entry_without_notes(row: &Row) -> Result<LogEntry, StoreError> {
         ])?,
         fence: row.optional_unsigned("fence")?,
         version: row.unsigned("version")?,
+        note: Note::default(),
+        lost_lines: Vec::new(),
     })
 }
 
-fn entry_values(entry: &FullEntry) -> Vec<Value<'_>> {
-    let FullEntry {
-        change,
-        note,
-        lost_lines,
-    } = entry;
+fn entry_values(entry: &LogEntry) -> Vec<Value<'_>> {
     vec![
-        change.stock_id.into(),
-        change.key.variant_id.get().into(),
-        change.key.warehouse_id.get().into(),
-        change.request_id.as_str().into(),
-        u64::from(change.position).into(),
-        change.order_id.as_ref().map(OrderId::as_str).into(),
-        change.expires_in.map(ExpiresIn::get).into(),
-        change.action.name().into(),
-        change.quantity.get().into(),
-        change.before.stock().into(),
-        change.before.available().into(),
-        change.before.locked().into(),
-        change.before.reserved().into(),
-        change.after.stock().into(),
-        change.after.available().into(),
-        change.after.locked().into(),
-        change.after.reserved().into(),
-        change.fence.into(),
-        change.version.into(),
-        note.reason.as_ref().map(Reason::as_str).into(),
-        note.reference.as_ref().map(Reference::as_str).into(),
-        note.asked.as_deref().into(),
-        lost_lines_value(lost_lines),
+        entry.stock_id.into(),
+        entry.key.variant_id.get().into(),
+        entry.key.warehouse_id.get().into(),
+        entry.request_id.as_str().into(),
+        u64::from(entry.position).into(),
+        entry.order_id.as_ref().map(OrderId::as_str).into(),
+        entry.expires_in.map(ExpiresIn::get).into(),
+        entry.action.name().into(),
+        entry.quantity.get().into(),
+        entry.before.stock().into(),
+        entry.before.available().into(),
+        entry.before.locked().into(),
+        entry.before.reserved().into(),
+        entry.after.stock().into(),
+        entry.after.available().into(),
+        entry.after.locked().into(),
+        entry.after.reserved().into(),
+        entry.fence.into(),
+        entry.version.into(),
+        entry.note.reason.as_ref().map(Reason::as_str).into(),
+        entry.note.reference.as_ref().map(Reference::as_str).into(),
+        entry.note.asked.as_deref().into(),
+        lost_lines_value(&entry.lost_lines),
     ]
 }

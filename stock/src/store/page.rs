@@ -49,14 +49,6 @@ impl<T> Page<T> {
         let next = found.last().map(cursor).filter(|_| !is_last);
         Self { items: found, next }
     }
-
-    /// Converts each item, and keeps the cursor.
-    pub(super) fn map<U>(self, item: impl FnMut(T) -> U) -> Page<U> {
-        Page {
-            items: self.items.into_iter().map(item).collect(),
-            next: self.next,
-        }
-    }
 }
 
 /// Selects which records a list contains.

@@ -11,7 +11,7 @@ use super::conflict::ConflictCause;
 use super::db::statement::{Sql, Statement};
 use super::records::writes;
 use super::{Store, StoreError, Transaction};
-use crate::domain::log::{FullEntry, LogEntry};
+use crate::domain::log::LogEntry;
 use crate::domain::note::Reason;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
@@ -85,10 +85,10 @@ impl Transaction {
 }
 
 /// NOTE: this must not be a plain reset, which would say that the stock was counted.
-fn regroup_entry(record: &StockRecord, reason: &Reason) -> FullEntry {
+fn regroup_entry(record: &StockRecord, reason: &Reason) -> LogEntry {
     let units = |units| Quantity::new(units).expect("no level is larger than a quantity");
     let removal = Change::remove(record.key, units(0)).reason(reason.clone());
-    let change = LogEntry {
+    LogEntry {
         stock_id: record.id,
         key: record.key,
         request_id: RequestId::make(),
@@ -101,9 +101,7 @@ fn regroup_entry(record: &StockRecord, reason: &Reason) -> FullEntry {
         after: record.levels,
         fence: None,
         version: record.version,
-    };
-    FullEntry {
         note: removal.note_with_fingerprint(None),
-        ..change.into()
+        lost_lines: Vec::new(),
     }
 }

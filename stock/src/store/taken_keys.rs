@@ -88,8 +88,8 @@ impl Store {
 }
 
 fn select_taken_keys(changeset: &Changeset) -> Statement<'static> {
-    let changes = changeset.entries.iter().map(|entry| &entry.change);
-    let firsts = changes.filter(|change| change.position == 0);
+    let entries = changeset.entries.iter();
+    let firsts = entries.filter(|entry| entry.position == 0);
     let rows = || changeset.customer_rows.iter();
     Statement::new(&SELECT_TAKEN_KEYS, [])
         .bind_rows_as_json(firsts.map(|change| [Hex(change.request_id.as_str())]))

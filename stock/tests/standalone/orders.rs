@@ -48,7 +48,14 @@ async fn an_order_is_locked_extended_reserved_released_and_unlocked_through_the_
         .unwrap();
     assert_eq!(log.items[1].item.entry.expires_in.unwrap().get(), 901);
     assert_eq!(
-        log.items[2].item.note.reason.as_ref().unwrap().as_str(),
+        log.items[2]
+            .item
+            .entry
+            .note
+            .reason
+            .as_ref()
+            .unwrap()
+            .as_str(),
         "returned"
     );
 }

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use crate::domain::hold::{self, Hold, Refusal};
 use crate::domain::levels::LevelsError;
 use crate::domain::log::LogEntry;
+use crate::domain::note::Note;
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::{Change, Intent, RequestId};
 
@@ -60,6 +61,8 @@ impl StockRow {
             after,
             fence,
             version: record.version,
+            note: Note::default(),
+            lost_lines: Vec::new(),
         };
         let row = Self {
             record,

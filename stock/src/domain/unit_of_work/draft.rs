@@ -9,7 +9,7 @@ use super::state::{HoldKey, State, TrackedHold};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::Refusal;
 use crate::domain::hold_row::HoldRow;
-use crate::domain::log::FullEntry;
+use crate::domain::log::LogEntry;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::{Change, Intent, OrderId, OrderKind, Request, ResidentAccess};
@@ -37,7 +37,7 @@ pub(super) struct Edits {
 pub(super) struct AppliedChange {
     /// The index of the request's change or line that led to this change.
     pub(super) line: usize,
-    pub(super) entry: FullEntry,
+    pub(super) entry: LogEntry,
     /// The record after the change.
     pub(super) record: StockRecord,
 }
@@ -67,9 +67,9 @@ impl<'a> Draft<'a> {
             self.put_hold(after);
         }
         self.edits.rows.insert(record.key, row);
-        let entry = FullEntry {
+        let entry = LogEntry {
             note: change.note_with_fingerprint(self.fingerprint.as_deref()),
-            ..entry.into()
+            ..entry
         };
         self.edits.applied.push(AppliedChange {
             line,

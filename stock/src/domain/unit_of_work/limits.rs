@@ -135,7 +135,7 @@ impl Draft<'_> {
                 rejection = Some(Rejection::refused(lock.record.key, reason).at_line(lock.line));
             }
             let line = self.request.changes.get(lock.line);
-            let quantity = line.map_or(lock.entry.change.quantity, |line| line.quantity);
+            let quantity = line.map_or(lock.entry.quantity, |line| line.quantity);
             *units = units.saturating_sub(quantity.get());
         }
         rejection.map_or(Ok(()), Err)
@@ -148,7 +148,7 @@ impl Draft<'_> {
             if let Some(OrderKind::Replace { .. }) = self.request.order_kind() {
                 return applied.line < self.request.changes.len();
             }
-            let change = &applied.entry.change;
+            let change = &applied.entry;
             change.action == Operation::Lock && change.quantity.get() > 0
         })
     }

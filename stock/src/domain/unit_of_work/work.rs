@@ -12,7 +12,7 @@ use super::state::{State, TrackedHold, TrackedRow};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::{Hold, Refusal};
 use crate::domain::hold_row::HoldRow;
-use crate::domain::log::{FullEntry, LogEntry};
+use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::request::{Change, OrderKind, Request, RequestId, WholeOrder};
@@ -25,7 +25,7 @@ use super::{Answer, Rejection, RejectionWithLine};
 pub struct UnitOfWork {
     state: State,
     /// The entries that were in the log already, followed by those of the new changes.
-    entries: Vec<FullEntry>,
+    entries: Vec<LogEntry>,
     first_new_entry: usize,
     /// The range in `entries` that belongs to each applied request.
     entries_by_request: HashMap<RequestId, Range<usize>>,
@@ -59,10 +59,10 @@ impl UnitOfWork {
     /// Sets the log entries of all requests that were applied earlier. The entries of one
     /// request are together, in the order of their position. Must be called before any request is
     /// decided.
-    pub(crate) fn put_logged_entries(&mut self, entries: Vec<FullEntry>) {
+    pub(crate) fn put_logged_entries(&mut self, entries: Vec<LogEntry>) {
         for (index, entry) in entries.iter().enumerate() {
             self.entries_by_request
-                .entry(entry.change.request_id.clone())
+                .entry(entry.request_id.clone())
                 .or_insert(index..index)
                 .end = index + 1;
         }
@@ -144,7 +144,7 @@ impl UnitOfWork {
             .map(|tracked| RowWrite::new(&tracked.original, tracked.current))
             .collect();
         let mut entries = self.entries.split_off(self.first_new_entry);
-        entries.sort_unstable_by_key(|entry| (entry.change.key, entry.change.version));
+        entries.sort_unstable_by_key(|entry| (entry.key, entry.version));
         let mut holds: Vec<_> = self
             .state
             .holds
@@ -190,7 +190,7 @@ impl UnitOfWork {
     fn rebuild_records_from_log(
         &self,
         request: &Request,
-        entries: &[FullEntry],
+        entries: &[LogEntry],
     ) -> Result<Vec<StockRecord>, Rejection> {
         let conflict = || Rejection::Conflict {
             request_id: request.request_id.clone(),
@@ -198,7 +198,7 @@ impl UnitOfWork {
         if !is_retry(request, entries) {
             return Err(conflict());
         }
-        let logged = || entries.iter().map(|entry| &entry.change);
+        let logged = || entries.iter();
         if let Some(order) = &request.order {
             order.require_rows_locked(&request.keys(), logged().map(|change| change.key))?;
         }
@@ -259,7 +259,7 @@ fn move_or_extend_all_holds(
 }
 
 /// Whether the request is identical to the one that wrote these log entries.
-fn is_retry(request: &Request, entries: &[FullEntry]) -> bool {
+fn is_retry(request: &Request, entries: &[LogEntry]) -> bool {
     let fingerprint = request.fingerprint();
     let order = request.order.as_deref();
     let Some(order) = order.filter(|order| !matches!(order.kind, OrderKind::Lock { .. })) else {
@@ -277,10 +277,7 @@ fn is_retry(request: &Request, entries: &[FullEntry]) -> bool {
             let asked = entry.note.asked.as_ref();
             asked.is_some_and(|asked| asked.ends_with(fingerprint))
         }
-        None => entry.matches(
-            &order.change_for_hold(entry.change.key, entry.change.quantity),
-            None,
-        ),
+        None => entry.matches(&order.change_for_hold(entry.key, entry.quantity), None),
     })
 }
 
@@ -290,7 +287,7 @@ pub(crate) struct Changeset {
     /// Rows that changed.
     pub(crate) rows: Vec<RowWrite>,
     /// One entry for each change, sorted by record and version.
-    pub(crate) entries: Vec<FullEntry>,
+    pub(crate) entries: Vec<LogEntry>,
     /// Changed and new holds.
     pub(crate) holds: Vec<HoldRow>,
     /// New rows that link orders to customers and record limit checks.

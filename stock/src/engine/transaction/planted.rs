@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::{Batch, steps};
-use crate::domain::log::FullEntry;
+use crate::domain::log::LogEntry;
 use crate::domain::unit_of_work::Changeset;
 use crate::failpoint::{self, planted};
 use crate::store::conflict::ConflictCause;
@@ -36,7 +36,7 @@ pub(super) async fn save(
     batch: &Batch<'_, '_>,
     transaction: &mut Transaction,
     mut changeset: Changeset,
-) -> Result<Vec<FullEntry>, StoreError> {
+) -> Result<Vec<LogEntry>, StoreError> {
     if changeset.entries.len() > 1 && planted("redlocked-log-shortened") {
         changeset.entries.pop();
     }
@@ -123,8 +123,8 @@ async fn overwrite_newer_versions(
         (write.version, write.fence) = (stored.record.version, stored.fence);
         write.row.record.version += missed;
         for entry in &mut writes.entries {
-            if entry.change.stock_id == stored.record.id {
-                entry.change.version += missed;
+            if entry.stock_id == stored.record.id {
+                entry.version += missed;
             }
         }
     }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Instant;
 
 use super::{Batch, JobOutcome};
-use crate::domain::log::FullEntry;
+use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::unit_of_work::Changeset;
@@ -103,7 +103,7 @@ pub(super) async fn save(
     _batch: &Batch<'_, '_>,
     transaction: &mut Transaction,
     changeset: Changeset,
-) -> Result<Vec<FullEntry>, StoreError> {
+) -> Result<Vec<LogEntry>, StoreError> {
     transaction.save(&changeset).await?;
     Ok(changeset.entries)
 }

@@ -78,12 +78,12 @@ fn requests_are_stored_in_the_pinned_format_and_their_retries_are_recognized() {
     for request in &requests {
         let id = &request.request_id;
         let entries = changeset.entries.iter();
-        for entry in entries.filter(|entry| entry.change.request_id == *id) {
+        for entry in entries.filter(|entry| entry.request_id == *id) {
             lines.push(format!(
                 "{id}: {} {} of {:?}, reason {:?}, reference {:?}, asked {:?}",
-                entry.change.action.name(),
-                entry.change.quantity.get(),
-                encode_key(entry.change.key),
+                entry.action.name(),
+                entry.quantity.get(),
+                encode_key(entry.key),
                 entry.note.reason.as_ref().map(Reason::as_str),
                 entry.note.reference.as_ref().map(Reference::as_str),
                 entry.note.asked,

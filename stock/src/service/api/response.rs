@@ -6,7 +6,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::domain::hold::Hold;
-use crate::domain::log::NotedEntry;
+use crate::domain::log::LoggedEntry;
 use crate::domain::record::StockRecord;
 use crate::domain::sku::{Sku, WithSku};
 use crate::inventory::EarlierAnswer;
@@ -130,8 +130,8 @@ pub(super) struct LogItem {
     created_at: String,
 }
 
-impl From<WithSku<NotedEntry>> for LogItem {
-    fn from(WithSku { item: logged, sku }: WithSku<NotedEntry>) -> Self {
+impl From<WithSku<LoggedEntry>> for LogItem {
+    fn from(WithSku { item: logged, sku }: WithSku<LoggedEntry>) -> Self {
         let entry = logged.entry;
         Self {
             id: logged.id,
@@ -142,8 +142,8 @@ impl From<WithSku<NotedEntry>> for LogItem {
             order_id: entry.order_id.as_ref().map(ToString::to_string),
             action: entry.action.name(),
             quantity: entry.quantity.get(),
-            reason: logged.note.reason.as_ref().map(ToString::to_string),
-            reference: logged.note.reference.as_ref().map(ToString::to_string),
+            reason: entry.note.reason.as_ref().map(ToString::to_string),
+            reference: entry.note.reference.as_ref().map(ToString::to_string),
             before: entry.before.into(),
             after: entry.after.into(),
             fence: entry.fence,

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
-use super::{parse_entry_without_notes, parse_full_entry};
-use crate::domain::log::{FullEntry, LogSummary, LoggedEntry, NotedEntry};
+use super::{parse_entry, parse_entry_without_notes};
+use crate::domain::log::{LogSummary, LoggedEntry};
 #[cfg(feature = "service")]
 use crate::domain::operation::Operation;
 use crate::domain::operation::{MAX_INTEGER, StockKey};
@@ -14,7 +14,7 @@ use crate::store::{Page, PageSize, Store, StoreError, Transaction};
 
 /// Builds a query for entries with their ids and timestamps, given the SQL that follows the column
 /// list.
-macro_rules! select_noted_entries {
+macro_rules! select_logged_entries {
     ($mysql:literal, $sqlite:literal) => {
         Sql {
             mysql: concat!(
@@ -46,13 +46,13 @@ const SELECT_ENTRIES_OLDEST_FIRST: Sql = Sql::portable(concat!(
 ));
 
 /// The entries of a record below a version.
-const SELECT_ENTRIES_NEWEST_FIRST: Sql = select_noted_entries!(
+const SELECT_ENTRIES_NEWEST_FIRST: Sql = select_logged_entries!(
     "FROM product_stock_logs FORCE INDEX (product_stock_logs_version)
         WHERE stock_id = ? AND version < ? ORDER BY version DESC LIMIT ?",
     "FROM product_stock_logs WHERE stock_id = ? AND version < ? ORDER BY version DESC LIMIT ?"
 );
 
-const SELECT_ENTRIES_IN_ID_RANGE: Sql = select_noted_entries!(
+const SELECT_ENTRIES_IN_ID_RANGE: Sql = select_logged_entries!(
     "FROM product_stock_logs WHERE id >= ? AND id < ? ORDER BY id LIMIT ?",
     "FROM product_stock_logs WHERE id >= ? AND id < ? ORDER BY id LIMIT ?"
 );
@@ -92,17 +92,6 @@ impl Store {
         before: Option<u64>,
         size: PageSize,
     ) -> Result<Page<LoggedEntry>, StoreError> {
-        Ok(self.history(key, before, size).await?.map(Into::into))
-    }
-
-    /// Returns a page of a record's entries, including their notes. [`logs`](Self::logs) is the
-    /// public version, whose result type cannot change.
-    pub(crate) async fn history(
-        &self,
-        key: StockKey,
-        before: Option<u64>,
-        size: PageSize,
-    ) -> Result<Page<NotedEntry>, StoreError> {
         let Some(row) = self.read(key).await? else {
             return Ok(Page {
                 items: Vec::new(),
@@ -111,8 +100,8 @@ impl Store {
         };
         let values = [row.record.id, before.unwrap_or(MAX_INTEGER)];
         let statement = Statement::new(&SELECT_ENTRIES_NEWEST_FIRST, values.map(Into::into));
-        self.query_page(statement, size, parse_noted_entry, |noted| {
-            noted.entry.version
+        self.query_page(statement, size, parse_logged_entry, |logged| {
+            logged.entry.version
         })
         .await
     }
@@ -191,13 +180,11 @@ pub(in crate::store) fn select_in_id_range(
 }
 
 /// Parses an entry together with its id and timestamp.
-pub(in crate::store) fn parse_noted_entry(row: &Row) -> Result<NotedEntry, StoreError> {
-    let FullEntry { change, note, .. } = parse_full_entry(row)?;
+pub(in crate::store) fn parse_logged_entry(row: &Row) -> Result<LoggedEntry, StoreError> {
     let created_at = row.time_from_unix_micros("created_at")?;
-    Ok(NotedEntry {
+    Ok(LoggedEntry {
         id: row.row_id()?,
         created_at: created_at.ok_or_else(|| damaged_column_error("created_at", &"NULL"))?,
-        entry: change,
-        note,
+        entry: parse_entry(row)?,
     })
 }

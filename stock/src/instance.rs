@@ -64,8 +64,7 @@ impl Instance {
         Self::open_with_config(&Config::from_settings(settings, mode)?).await
     }
 
-    /// Like [`open`](Self::open), but takes the internal [`Config`], which can gain fields that the
-    /// public [`Settings`] cannot.
+    /// Like [`open`](Self::open), for a [`Config`] that the library or a command has put together.
     pub(crate) async fn open_with_config(config: &Config) -> anyhow::Result<Self> {
         failpoint::plant_from_env();
         let locks = Locks::new(config)?;

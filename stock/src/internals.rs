@@ -56,7 +56,9 @@ pub mod service {
 }
 
 pub mod settings {
-    pub use crate::settings::{LEASE, SHORTEST_TOKEN, Settings, SettingsError, Tokens};
+    pub use crate::settings::{
+        LEASE, SHORTEST_TOKEN, ServiceSettings, Settings, SettingsError, Tokens,
+    };
 }
 
 pub mod store {

@@ -41,7 +41,7 @@ use crate::instance::{Instance, Mode};
 use crate::inventory::Inventory;
 use crate::metrics;
 use crate::pinned_tls;
-use crate::settings::{Advertise, ServiceSettings, Settings, SettingsError, Token, Tokens};
+use crate::settings::{Advertise, ServiceSettings, SettingsError, Token};
 
 /// A bound address on which the service is not yet serving requests.
 pub struct BoundListener {
@@ -65,30 +65,13 @@ impl fmt::Debug for BoundListener {
 impl BoundListener {
     /// Binds the address. Call this first, so that a port conflict is detected before anything else
     /// is opened. It also raises the process's open file limit if that is too low for
-    /// `STOCK_CLIENTS`.
+    /// `STOCK_CLIENTS`. Needs a Tokio runtime.
     ///
     /// # Errors
     ///
     /// Returns a [`SettingsError`] if other machines could connect
     /// and no token is set. Also fails if the address or the certificates cannot be used.
-    pub async fn take(settings: &Settings) -> anyhow::Result<Self> {
-        Self::with_tokens(settings, &Tokens::default()).await
-    }
-
-    /// Like [`take`](Self::take), for a service that also accepts scoped tokens.
-    ///
-    /// # Errors
-    ///
-    /// Fails like [`take`](Self::take), and also if the list of tokens cannot be used.
-    pub async fn with_tokens(settings: &Settings, tokens: &Tokens) -> anyhow::Result<Self> {
-        Self::bind(
-            ServiceSettings::new(settings.clone(), tokens.clone()),
-            Mode::Service,
-        )
-    }
-
-    /// Like [`take`](Self::take), but takes the full service settings. Needs a Tokio runtime.
-    pub(crate) fn bind(mut settings: ServiceSettings, mode: Mode) -> anyhow::Result<Self> {
+    pub fn bind(mut settings: ServiceSettings, mode: Mode) -> anyhow::Result<Self> {
         // The demo ignores STOCK_BIND, so its errors must not name that variable.
         let bind_setting = if mode == Mode::Demo {
             "--bind"

@@ -27,7 +27,7 @@ use http::HeaderValue;
 pub(crate) use self::environment::{Shown, shown, without_unusable_variables};
 #[cfg(feature = "service")]
 pub(crate) use self::service::Advertise;
-pub(crate) use self::service::ServiceSettings;
+pub use self::service::ServiceSettings;
 pub use self::tokens::Tokens;
 pub(crate) use self::tokens::{Scope, Token};
 pub use self::values::RepositoryKind;

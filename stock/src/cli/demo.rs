@@ -157,7 +157,7 @@ impl Demo {
         settings: Settings,
     ) -> anyhow::Result<(Service, Arc<Instances>)> {
         metrics::install();
-        let listener = listen(settings.clone(), self.bind).await?;
+        let listener = listen(settings.clone(), self.bind)?;
         let instance = Arc::new(Instance::open(&settings, Mode::Demo).await?);
         let service = listener.open(instance.clone(), Mode::Demo);
         let instances = Instances::open(settings, instance).await?;
@@ -181,7 +181,7 @@ fn token_cancelled_on_signal() -> anyhow::Result<CancellationToken> {
 
 /// Listens on `bind` if it is set. Otherwise listens on the loopback address only, where the page
 /// needs no token.
-async fn listen(mut settings: Settings, bind: Option<SocketAddr>) -> anyhow::Result<BoundListener> {
+fn listen(mut settings: Settings, bind: Option<SocketAddr>) -> anyhow::Result<BoundListener> {
     if let Some(bind) = bind {
         let settings = Settings { bind, ..settings };
         return BoundListener::bind(
@@ -191,11 +191,16 @@ async fn listen(mut settings: Settings, bind: Option<SocketAddr>) -> anyhow::Res
     }
     settings.api_token = None;
     settings.bind = ([127, 0, 0, 1], 8080).into();
-    if let Ok(listener) = BoundListener::take(&settings).await {
-        return Ok(listener);
-    }
-    settings.bind.set_port(0);
-    BoundListener::take(&settings).await
+    let bind = |settings| {
+        BoundListener::bind(
+            ServiceSettings::new(settings, Tokens::default()),
+            Mode::Demo,
+        )
+    };
+    bind(settings.clone()).or_else(|_| {
+        settings.bind.set_port(0);
+        bind(settings)
+    })
 }
 
 /// The configured database, or a new SQLite file in a temporary folder.

@@ -74,9 +74,6 @@ pub(crate) fn shown(matches: &ArgMatches) -> Vec<Shown> {
     let settings = command
         .get_arguments()
         .filter(|arg| arg.get_id() != "no_migrate")
-        // Skip the settings that `matches` does not know. A library user's command may have only
-        // the fields of `Settings`.
-        .filter(|arg| matches.try_contains_id(arg.get_id().as_str()).is_ok())
         .map(|arg| {
             let id = arg.get_id().as_str();
             let flag = arg.get_long().unwrap_or_default();

@@ -11,12 +11,12 @@ use super::{LEASE, SHORTEST_TOKEN, Settings, SettingsError};
 
 /// All settings of `stock serve`.
 ///
-/// [`Settings`] is public and exhaustive, so new settings have to be added here. They then appear
-/// in the flags, in `stock config` and in the table in the manual. [`new`](Self::new) supplies
-/// their defaults for programs that use the library.
+/// Most commands take only [`Settings`], so that a value that concerns just the service cannot stop
+/// them. For example, a backup job may get `STOCK_ADVERTISE` without the address that belongs in
+/// it.
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Settings (each is also a variable)")]
-pub(crate) struct ServiceSettings {
+pub struct ServiceSettings {
     #[command(flatten)]
     pub(crate) base: Settings,
     #[command(flatten)]
@@ -40,8 +40,8 @@ pub(crate) enum Advertise {
 }
 
 impl ServiceSettings {
-    /// Builds the settings from the public types, with defaults for everything else.
-    pub(crate) fn new(base: Settings, tokens: Tokens) -> Self {
+    /// Uses the defaults for everything else.
+    pub fn new(base: Settings, tokens: Tokens) -> Self {
         Self {
             base,
             tokens,

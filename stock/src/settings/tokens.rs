@@ -10,14 +10,8 @@ use super::{Secret, SettingsError};
 const TOKENS_VARIABLE: &str = "STOCK_TOKENS";
 
 /// The setting `STOCK_TOKENS`. The default has no tokens.
-///
-/// ```
-/// let tokens = stock::settings::Tokens::new("read:for-the-storefront,order:for-the-backend-1");
-/// assert!(!format!("{tokens:?}").contains("storefront"));
-/// ```
 #[derive(Debug, Clone, Default, clap::Args)]
 #[command(next_help_heading = "Settings (each is also a variable)")]
-#[non_exhaustive]
 pub struct Tokens {
     /// Tokens with a scope that limits their access, as SCOPE:TOKEN pairs separated by commas. The
     /// scopes are read, order, monitor and admin. Each token follows the rules for STOCK_API_TOKEN
@@ -47,10 +41,7 @@ pub(crate) struct Token {
 }
 
 impl Tokens {
-    /// Takes a list in the format of `STOCK_TOKENS`. [`BoundListener::with_tokens`] checks the
-    /// list.
-    ///
-    /// [`BoundListener::with_tokens`]: crate::service::BoundListener::with_tokens
+    /// Takes a list in the format of `STOCK_TOKENS`. The list is checked when it is used.
     pub fn new(list: impl Into<String>) -> Self {
         let list = Some(list.into()).filter(|list| !list.is_empty());
         Self {
@@ -113,4 +104,15 @@ fn parse_entry(entry: &str) -> Result<Token, String> {
 
 pub(super) fn entry_error(number: usize, reason: &str) -> SettingsError {
     SettingsError::new(TOKENS_VARIABLE, "***", format!("entry {number} {reason}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn debug_output_hides_the_tokens() {
+        let tokens = Tokens::new("read:for-the-storefront,order:for-the-backend-1");
+        assert!(!format!("{tokens:?}").contains("storefront"));
+    }
 }

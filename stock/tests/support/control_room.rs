@@ -5,11 +5,12 @@ use std::sync::Arc;
 use serde_json::Value;
 use stock::domain::request::RequestId;
 use stock::internals::instance::{Instance, Mode};
-use stock::internals::service::{BoundListener, Service};
-use stock::internals::settings::{Settings, Tokens};
+use stock::internals::service::Service;
+use stock::internals::settings::Settings;
 use tempfile::TempDir;
 
 use crate::support::http::http_client;
+use crate::support::service::bind;
 
 pub(crate) const DESKTOP: (u32, u32) = (1440, 1000);
 
@@ -41,9 +42,7 @@ impl Running {
         ];
         let variables: Vec<_> = base.iter().chain(settings).copied().collect();
         let settings = Settings::from_variables(&variables).unwrap();
-        let place = BoundListener::with_tokens(&settings, &Tokens::new(tokens))
-            .await
-            .unwrap();
+        let place = bind(&settings, tokens).unwrap();
         let instance = Arc::new(Instance::open(&settings, mode).await.unwrap());
         Self {
             service: place.open(instance.clone(), mode),

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use stock::domain::request::RequestId;
 use stock::internals::instance::{Instance, Mode};
 use stock::internals::service::{BoundListener, Service};
-use stock::internals::settings::{Settings, Tokens};
+use stock::internals::settings::{ServiceSettings, Settings, Tokens};
 use tempfile::TempDir;
 use testkit::PATIENCE;
 
@@ -70,8 +70,7 @@ impl Running {
         let folder = TempDir::new().unwrap();
         let mut config = config(&[("DATABASE_URL", &database(&folder))]);
         config.bind = ([127, 0, 0, 1], 0).into();
-        let tokens = Tokens::new(tokens);
-        let place = BoundListener::with_tokens(&config, &tokens).await.unwrap();
+        let place = bind(&config, tokens).unwrap();
         let instance = Arc::new(Instance::open(&config, Mode::Demo).await.unwrap());
         let service = place.open(instance.clone(), Mode::Demo);
         Self {
@@ -98,9 +97,15 @@ pub(crate) fn config(variables: &[(&str, &str)]) -> Settings {
 
 pub(crate) async fn open(config: &Settings, mode: Mode) -> (Service, Arc<Instance>) {
     stock::internals::metrics::install();
-    let place = BoundListener::take(config).await.unwrap();
+    let place = bind(config, "").unwrap();
     let instance = Arc::new(Instance::open(config, mode).await.unwrap());
     (place.open(instance.clone(), mode), instance)
+}
+
+/// Binds the address of a service that has this `STOCK_TOKENS`.
+pub(crate) fn bind(config: &Settings, tokens: &str) -> anyhow::Result<BoundListener> {
+    let settings = ServiceSettings::new(config.clone(), Tokens::new(tokens));
+    BoundListener::bind(settings, Mode::Service)
 }
 
 /// A client of a service.

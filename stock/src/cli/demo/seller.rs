@@ -12,7 +12,7 @@ use crate::forwarding::Forwarding;
 use crate::instance::{Config, Instance, LockSource, Mode};
 use crate::inventory::Inventory;
 use crate::service::{BoundListener, Service};
-use crate::settings::Settings;
+use crate::settings::{ServiceSettings, Settings, Tokens};
 
 /// A running instance. Dropping this value kills the instance: its requests get no response, and
 /// its open transaction is rolled back.
@@ -101,7 +101,8 @@ async fn open_service(
         tls_key: None,
         ..settings
     };
-    let listener = BoundListener::take(&settings).await?;
+    let service_settings = ServiceSettings::new(settings.clone(), Tokens::default());
+    let listener = BoundListener::bind(service_settings, Mode::Demo)?;
     let (redlock, links) = control_room
         .locks()
         .manager_for_another_demo_instance(control_room.config())?;

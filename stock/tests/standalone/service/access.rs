@@ -2,9 +2,8 @@
 
 use reqwest::Method;
 use serde_json::json;
-use stock::internals::service::BoundListener;
 
-use crate::support::service::{Answer, Running, config};
+use crate::support::service::{Answer, Running, bind, config};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn with_a_token_set_probes_and_docs_stay_open_and_other_routes_return_401() {
@@ -239,19 +238,19 @@ async fn every_response_has_security_and_cache_control_headers() {
 async fn binding_a_public_address_requires_a_long_enough_api_token() {
     let mut config = config(&[]);
     config.bind = ([0, 0, 0, 0], 0).into();
-    let refused = BoundListener::take(&config).await.unwrap_err().to_string();
+    let refused = bind(&config, "").unwrap_err().to_string();
     assert!(
         refused.contains("STOCK_BIND") && refused.contains("STOCK_API_TOKEN"),
         "{refused}"
     );
     config.api_token = Some("short".to_owned().into());
-    let refused = BoundListener::take(&config).await.unwrap_err().to_string();
+    let refused = bind(&config, "").unwrap_err().to_string();
     assert!(
         refused.contains("5 characters, but needs at least 16"),
         "{refused}"
     );
     config.api_token = Some("long-enough-to-be-safe".to_owned().into());
-    BoundListener::take(&config).await.unwrap();
+    bind(&config, "").unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

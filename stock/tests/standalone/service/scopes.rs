@@ -2,10 +2,8 @@
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use stock::internals::service::BoundListener;
-use stock::internals::settings::Tokens;
 
-use crate::support::service::{Answer, Running, config};
+use crate::support::service::{Answer, Running, bind, config};
 
 /// Each scope is also the text of its token.
 const SCOPES: [&str; 4] = ["read", "order", "monitor", "admin"];
@@ -186,19 +184,19 @@ async fn each_of_several_tokens_of_a_scope_is_accepted_from_any_host_and_origin(
 
 #[tokio::test]
 async fn binding_a_public_address_requires_every_token_to_be_long_enough() {
-    let take = async |api_token, tokens| {
+    let take = |api_token, tokens| {
         let config = config(&[("STOCK_BIND", "0.0.0.0:0"), ("STOCK_API_TOKEN", api_token)]);
-        let taken = BoundListener::with_tokens(&config, &Tokens::new(tokens)).await;
+        let taken = bind(&config, tokens);
         taken.err().map(|error| error.to_string())
     };
-    assert_eq!(take("", "read:sixteen-letters.").await, None);
+    assert_eq!(take("", "read:sixteen-letters."), None);
     for (api_token, tokens, part) in [
         ("", "", "STOCK_TOKENS"),
         ("", "read:sixteen-letters.,order:short", "entry 2"),
         ("sixteen-letters.", "read:short", "5 characters"),
         ("short", "read:sixteen-letters.", "STOCK_API_TOKEN has 5"),
     ] {
-        let refused = take(api_token, tokens).await.unwrap();
+        let refused = take(api_token, tokens).unwrap();
         assert!(refused.contains(part), "{refused}");
     }
 }

@@ -11,6 +11,7 @@ pub mod cache {
 }
 
 pub mod domain {
+    pub use crate::domain::hold_row::HoldRow;
     pub use crate::domain::levels::error::LevelsError;
     pub use crate::domain::log::audit::{Audit, Discrepancy, LogSummary};
     pub use crate::domain::order::{OrderLine, OrderRequest, Verb};
@@ -18,7 +19,7 @@ pub mod domain {
     pub use crate::domain::refusal::Refusal;
     pub use crate::domain::unit_of_work::changed::Changed;
     pub use crate::domain::unit_of_work::rejection::Rejection;
-    pub use crate::domain::unit_of_work::work::{UnitOfWork, Writes};
+    pub use crate::domain::unit_of_work::work::{Changeset, UnitOfWork};
 }
 
 pub mod expiry {
@@ -66,6 +67,7 @@ pub mod store {
     pub use crate::store::db::url::{DatabaseUrl, MySqlUrl, SqliteUrl};
     pub use crate::store::error::StoreError;
     pub use crate::store::lock_nodes::LockNodes;
+    pub use crate::store::records::RowLockWait;
     pub use crate::store::transaction::Transaction;
     pub use crate::store::{MAX_PAGE, PageSize};
 }

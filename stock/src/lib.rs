@@ -70,7 +70,6 @@ mod cache;
 #[cfg(feature = "service")]
 #[doc(hidden)]
 pub mod cli;
-mod compat;
 pub mod domain;
 mod engine;
 mod error_chain;

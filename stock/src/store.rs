@@ -37,7 +37,7 @@ mod log;
 mod page;
 mod products;
 pub(crate) mod pruning;
-mod records;
+pub(crate) mod records;
 pub(crate) mod round_trip;
 mod schema;
 mod shared_query;

@@ -54,7 +54,7 @@ const STOCK: CrateLayers = CrateLayers {
         &["expiry"],
         &["cache"],
         &["repository"],
-        &["engine", "compat"],
+        &["engine"],
         &["pinned_tls"],
         &["settings"],
         &["store"],

@@ -16,10 +16,12 @@ use crate::domain::request::{Change, Customer};
 
 pub(crate) use self::history::describe_history_unless_all_locked;
 
-/// A hold plus its newer columns, which cannot be added to [`Hold`] because that type is public.
+/// A hold with everything that the stock rules need. Reading it takes two joins, which lists of
+/// holds do without.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct HoldRow {
-    pub(crate) hold: Hold,
+pub struct HoldRow {
+    /// The hold.
+    pub hold: Hold,
     /// The product of its record.
     pub(crate) product_id: Id,
     /// The customer of its order, as it was read.
@@ -45,20 +47,6 @@ pub(crate) struct HoldTotals {
     pub(crate) lost: u64,
     /// Lost units of the variant's other holds that were locked again in this record.
     pub(crate) replaced: u64,
-}
-
-impl From<Hold> for HoldRow {
-    /// Wraps a bare hold, whose product, customer and totals are unknown.
-    fn from(hold: Hold) -> Self {
-        Self {
-            product_id: Id::default(),
-            customer: None,
-            totals: None,
-            ordered: hold.held.locked + hold.held.reserved,
-            is_placed: true,
-            hold,
-        }
-    }
 }
 
 impl HoldRow {

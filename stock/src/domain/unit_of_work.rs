@@ -13,7 +13,7 @@ mod whole_order;
 pub(crate) mod work;
 
 pub(crate) use self::rejection::{Rejection, RejectionWithLine};
-pub(crate) use self::work::{Changeset, UnitOfWork, Writes};
+pub(crate) use self::work::{Changeset, UnitOfWork};
 use crate::domain::hold::ExpiredLine;
 use crate::domain::record::StockRecord;
 use crate::domain::request::RequestId;

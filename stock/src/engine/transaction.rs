@@ -30,7 +30,7 @@ use super::waits::Wait;
 use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::RowWrite;
-use crate::domain::unit_of_work::{Changeset, UnitOfWork};
+use crate::domain::unit_of_work::Changeset;
 use crate::metrics::RepositoryMetrics;
 use crate::store::conflict::ConflictCause;
 use crate::store::{LockedData, RowLockWait, Store, StoreError, Transaction};
@@ -256,21 +256,12 @@ impl Batch<'_, '_> {
 
     /// Applies the requests to the rows, in memory.
     fn apply_in_memory(&self, locked: LockedData) -> (Vec<JobResult>, Changeset) {
-        let mut work = UnitOfWork::default();
-        for row in locked.rows {
-            let lease = self.leases.get(&row.record.key);
-            let token = lease.map(|lease| lease.fence().get());
+        let mut work = locked.into_unit_of_work(|row| {
+            let token = self.leases.get(&row.record.key)?.fence().get();
             // Ignore the fencing token of a stale lease, which is smaller than the token in the
             // row. The row then keeps its token.
-            work.put_row(row, token.filter(|token| *token >= row.fence));
-        }
-        for hold in locked.holds {
-            work.put_hold_row(hold);
-        }
-        for row in locked.customer_rows {
-            work.put_customer_row(row);
-        }
-        work.put_logged_entries(locked.logged);
+            (token >= row.fence).then_some(token)
+        });
         let results = self.jobs().map(|job| {
             work.apply_or_replay(&job.request)
                 .map_err(|rejected| JobError::rejected(rejected, work.current_records(&job.keys)))

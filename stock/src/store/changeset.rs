@@ -15,7 +15,7 @@ use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::request::Request;
-use crate::domain::unit_of_work::Changeset;
+use crate::domain::unit_of_work::{Changeset, UnitOfWork};
 
 /// What a transaction has to lock and read.
 #[derive(Debug, Clone, Copy)]
@@ -42,6 +42,25 @@ pub(crate) struct LockedData {
     /// The forwarding fence, if it was needed. It is not locked, so the commit has to check it
     /// again.
     pub(crate) fence: u64,
+}
+
+impl LockedData {
+    /// Begins the work on these rows. `fence` gives the token of the lease under which a row
+    /// changes, if there is one.
+    pub(crate) fn into_unit_of_work(self, fence: impl Fn(&StockRow) -> Option<u64>) -> UnitOfWork {
+        let mut work = UnitOfWork::default();
+        for row in self.rows {
+            work.put_row(row, fence(&row));
+        }
+        for hold in self.holds {
+            work.put_hold_row(hold);
+        }
+        for row in self.customer_rows {
+            work.put_customer_row(row);
+        }
+        work.put_logged_entries(self.logged);
+        work
+    }
 }
 
 impl Transaction {
@@ -141,7 +160,7 @@ impl Transaction {
     }
 
     /// Writes rows, log entries, holds, and the rows of customers.
-    pub(crate) async fn save(&mut self, changeset: &Changeset) -> Result<(), StoreError> {
+    pub async fn save(&mut self, changeset: &Changeset) -> Result<(), StoreError> {
         let mut statements = Vec::from_iter(customers::insert_statement(&changeset.customer_rows));
         let has_customers = !statements.is_empty();
         statements.extend(records::writes::update_statement(&changeset.rows));

@@ -138,12 +138,6 @@ impl Store {
 }
 
 impl Transaction {
-    /// Returns the holds for these pairs of record id and order, including closed holds.
-    pub async fn find_holds(&mut self, places: &[(u64, OrderId)]) -> Result<Vec<Hold>, StoreError> {
-        self.query_rows(select_by_record_and_order(places), parse_hold)
-            .await
-    }
-
     /// The sums of a record's holds.
     pub async fn holds_sum(&mut self, stock_id: u64) -> Result<Held, StoreError> {
         let statement = Statement::new(&SUM_HOLDS_OF_RECORD, [stock_id.into()]);

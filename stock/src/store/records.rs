@@ -58,7 +58,7 @@ const LOCK_RECORDS_MEDIUM_WAIT: SqlForOneOrSeveralKeys =
 /// How long a transaction waits for rows that other transactions have locked. `timing.rs` has the
 /// times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RowLockWait {
+pub enum RowLockWait {
     /// As long as the database allows, which is some seconds.
     Long,
     /// Longer than `Short`, for rows that were busy at the first attempt.
@@ -164,7 +164,7 @@ impl Transaction {
     }
 
     /// Like [`lock_rows`](Self::lock_rows), with this wait.
-    pub(crate) async fn lock_rows_with_wait(
+    pub async fn lock_rows_with_wait(
         &mut self,
         keys: &[StockKey],
         wait: RowLockWait,

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use stock::domain::operation::{Operation, Quantity, StockKey};
 use stock::domain::request::{Change, RequestId};
-use stock::internals::domain::RowWrite;
+use stock::internals::domain::{Changeset, RowWrite};
 use stock::internals::store::{self, Access, Transaction};
 use stock::inventory::RepositoryKind;
 
@@ -121,16 +121,15 @@ pub(crate) async fn write_changes(transaction: &mut Transaction, changes: u32) {
     let key = StockKey::new(1, 0).unwrap();
     let read = transaction.lock_rows(&[key]).await.unwrap().remove(0);
     let change = Change::new(key, Operation::Add, Quantity::new(1).unwrap());
-    let (request, mut row, mut entries) = (RequestId::make(), read, Vec::new());
+    let (request, mut row, mut changeset) = (RequestId::make(), read, Changeset::default());
     for position in 0..changes {
         let changed = row.change(&change, None, None, (&request, position));
         let changed = changed.unwrap();
         row = changed.row;
-        entries.push(changed.entry);
+        changeset.entries.push(changed.entry);
     }
-    let write = RowWrite::new(&read, row);
-    transaction.write(&[write]).await.unwrap();
-    transaction.append(&entries).await.unwrap();
+    changeset.rows.push(RowWrite::new(&read, row));
+    transaction.save(&changeset).await.unwrap();
 }
 
 /// The changes of a record with these versions.

@@ -84,9 +84,10 @@ impl Rejection {
 }
 
 /// A rejection, and the change that has caused it.
-#[derive(Debug, Clone)]
-pub(crate) struct RejectionWithLine {
-    pub(crate) rejection: Rejection,
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RejectionWithLine {
+    /// The cause.
+    pub rejection: Rejection,
     /// The index of the change in its request. `None` if the rejection concerns the whole request.
     pub(crate) line: Option<usize>,
 }

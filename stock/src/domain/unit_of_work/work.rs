@@ -10,7 +10,7 @@ use std::ops::Range;
 use super::draft::{Draft, Edits};
 use super::state::{State, TrackedHold, TrackedRow};
 use crate::domain::customer::CustomerRow;
-use crate::domain::hold::{Hold, Refusal};
+use crate::domain::hold::Refusal;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
@@ -45,7 +45,8 @@ impl UnitOfWork {
         );
     }
 
-    pub(crate) fn put_hold_row(&mut self, row: HoldRow) {
+    /// Adds a hold as it was read.
+    pub fn put_hold_row(&mut self, row: HoldRow) {
         self.state.put_hold(TrackedHold {
             row,
             has_changed: false,
@@ -59,7 +60,7 @@ impl UnitOfWork {
     /// Sets the log entries of all requests that were applied earlier. The entries of one
     /// request are together, in the order of their position. Must be called before any request is
     /// decided.
-    pub(crate) fn put_logged_entries(&mut self, entries: Vec<LogEntry>) {
+    pub fn put_logged_entries(&mut self, entries: Vec<LogEntry>) {
         for (index, entry) in entries.iter().enumerate() {
             self.entries_by_request
                 .entry(entry.request_id.clone())
@@ -72,10 +73,11 @@ impl UnitOfWork {
 
     /// Applies a request completely or not at all. If it was applied before, it changes nothing and
     /// gets its first response.
-    pub(crate) fn apply_or_replay(
-        &mut self,
-        request: &Request,
-    ) -> Result<Answer, RejectionWithLine> {
+    ///
+    /// # Errors
+    ///
+    /// Returns the rejection if the request cannot be applied. Nothing has changed in that case.
+    pub fn apply_or_replay(&mut self, request: &Request) -> Result<Answer, RejectionWithLine> {
         let request_id = request.request_id.clone();
         let known = self.entries_by_request.get(&request_id).cloned();
         let replayed = known.is_some();
@@ -120,11 +122,6 @@ impl UnitOfWork {
         Ok(draft.edits)
     }
 
-    /// Returns the database id of a record, or `None` if there is no such record.
-    pub(crate) fn record_id(&self, key: StockKey) -> Option<u64> {
-        Some(self.state.rows.get(&key)?.current.record.id)
-    }
-
     /// Returns the current state of these records, skipping any that are missing or resident.
     pub(crate) fn current_records(&self, keys: &[StockKey]) -> Vec<StockRecord> {
         let rows = keys.iter().filter_map(|key| self.state.rows.get(key));
@@ -134,7 +131,7 @@ impl UnitOfWork {
     }
 
     /// Returns everything that must be written, sorted by record.
-    pub(crate) fn into_changeset(mut self) -> Changeset {
+    pub fn into_changeset(mut self) -> Changeset {
         let changed = self
             .state
             .rows
@@ -282,26 +279,14 @@ fn is_retry(request: &Request, entries: &[LogEntry]) -> bool {
 }
 
 /// Everything that one transaction must write.
-#[derive(Debug, Default)]
-pub(crate) struct Changeset {
-    /// Rows that changed.
-    pub(crate) rows: Vec<RowWrite>,
-    /// One entry for each change, sorted by record and version.
-    pub(crate) entries: Vec<LogEntry>,
-    /// Changed and new holds.
-    pub(crate) holds: Vec<HoldRow>,
-    /// New rows that link orders to customers and record limit checks.
-    pub(crate) customer_rows: Vec<CustomerRow>,
-}
-
-/// Everything that one transaction must write, as [`UnitOfWork::into_writes`] returns it to the
-/// repositories of other programs.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Writes {
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Changeset {
     /// Rows that changed.
     pub rows: Vec<RowWrite>,
     /// One entry for each change, sorted by record and version.
     pub entries: Vec<LogEntry>,
     /// Changed and new holds.
-    pub holds: Vec<Hold>,
+    pub holds: Vec<HoldRow>,
+    /// New rows that link orders to customers and record limit checks.
+    pub(crate) customer_rows: Vec<CustomerRow>,
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use macro_rules_attribute::apply;
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, RequestId};
-use stock::internals::domain::{Changed, RowWrite};
+use stock::internals::domain::{Changed, Changeset, RowWrite};
 
 use super::on_every_database;
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
@@ -59,11 +59,10 @@ async fn a_delayed_lease_holder_writes_nothing_under_its_stale_lease(backend: &B
     } = before
         .change(&change, None, fence, (&RequestId::make(), 0))
         .unwrap();
-    transaction
-        .write(&[RowWrite::new(&before, after)])
-        .await
-        .unwrap();
-    transaction.append(&[entry]).await.unwrap();
+    let mut changeset = Changeset::default();
+    changeset.rows.push(RowWrite::new(&before, after));
+    changeset.entries.push(entry);
+    transaction.save(&changeset).await.unwrap();
     transaction.commit().await.unwrap();
     // The late holder must get its new lease after this one.
     tokio::time::sleep(Duration::from_millis(300)).await;

@@ -239,11 +239,9 @@ async fn together(store: &store::Store, keys: &[StockKey], requests: &[Request])
         .into_iter()
         .for_each(|row| bench.put_row(row, None));
     for request in requests {
-        bench.apply(request).unwrap();
+        bench.apply_or_replay(request).unwrap();
     }
-    let writes = bench.into_writes();
-    transaction.write(&writes.rows).await.unwrap();
-    transaction.append(&writes.entries).await.unwrap();
+    transaction.save(&bench.into_changeset()).await.unwrap();
     transaction.commit().await.unwrap();
 }
 

@@ -56,19 +56,19 @@ async fn a_combined_write_stores_odd_ids_verbatim_and_fails_whole_on_a_conflict(
         .unwrap()[0];
     let odd = [r"';_DROP_TABLE_stock_holds;--", r#"\"\\'"#, "%_?", "X'00'"];
     let ids = odd.map(|id| RequestId::new(&format!("{id}{}", key.variant_id)).unwrap());
-    let writes = || {
+    let changeset = || {
         let mut work = UnitOfWork::default();
         work.put_row(row, None);
         for id in &ids {
             let change =
                 Change::new(key, Operation::Lock, quantity(1)).order(OrderId::new(r"'?\").unwrap());
             let request = Request::one(change).id(id.clone());
-            work.apply(&request).unwrap();
+            work.apply_or_replay(&request).unwrap();
         }
-        work.into_writes()
+        work.into_changeset()
     };
     let mut first = backend.store.begin().await.unwrap();
-    first.put(&writes()).await.unwrap();
+    first.save(&changeset()).await.unwrap();
     first.commit().await.unwrap();
     for id in &ids {
         assert!(
@@ -82,7 +82,7 @@ async fn a_combined_write_stores_odd_ids_verbatim_and_fails_whole_on_a_conflict(
         );
     }
     let mut late = backend.store.begin().await.unwrap();
-    let error = late.put(&writes()).await.unwrap_err();
+    let error = late.save(&changeset()).await.unwrap_err();
     assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
     late.rollback().await;
     assert_eq!(

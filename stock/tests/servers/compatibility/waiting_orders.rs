@@ -2,8 +2,9 @@
 
 use releases::Release;
 use releases::keys::{self, Commands};
-use releases::script::{get, order};
+use releases::script::{get, order, post};
 use releases::site::{Instance, Servers, Site};
+use serde_json::{Value, json};
 
 use super::stock;
 
@@ -75,6 +76,30 @@ async fn orders_queued_before_an_upgrade_are_written_once_and_not_sold_again() -
         );
         let (status, said) = run(&site, &["reconcile"]).await?;
         assert_eq!(status, Some(0), "{name}: {said}");
+    }
+    Ok(())
+}
+
+/// The journal has a basket of 4 and 5 units. The 5 were paid, and 2 of them shipped.
+#[tokio::test]
+async fn an_order_from_the_journal_has_its_totals_and_can_be_completed() -> anyhow::Result<()> {
+    for servers in [Servers::Redis, Servers::MariaDb] {
+        let site = upgraded("cbd55d1", servers).await?;
+        let instance = site.serve(stock(), &RESIDENT).await?;
+        let units = async || {
+            let order = instance.expect(&get("/v1/orders/waiting-basket")).await?;
+            let lines = order["lines"].as_array().unwrap().iter();
+            let units =
+                lines.map(|line| json!([line["locked"], line["reserved"], line["shipped"]]));
+            anyhow::Ok(Value::from_iter(units))
+        };
+        assert_eq!(units().await?, json!([[4, 0, 0], [0, 3, 2]]));
+        for verb in ["reserve", "deduct"] {
+            let path = format!("/v1/orders/waiting-basket/{verb}");
+            let request = post(&path, json!({"request_id": verb}));
+            instance.expect(&request).await?;
+        }
+        assert_eq!(units().await?, json!([[0, 0, 4], [0, 0, 5]]));
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 use stock::domain::operation::{Id, Operation};
 use stock::domain::request::{Change, RequestId};
 use stock::internals::domain::RowWrite;
-use stock::internals::store::StoreError;
+use stock::internals::store::{RowLockWait, StoreError};
 
 use crate::support::backends::{Backend, migrated};
 use crate::support::records::{self, fresh_key, make, quantity};
@@ -112,7 +112,8 @@ pub(crate) async fn check_skipping(backend: &Backend) {
     assert_eq!(holder.lock_rows(&keys[1..2]).await.unwrap().len(), 1);
 
     let mut skipping = other.begin().await.unwrap();
-    let free = skipping.lock_free_rows(&keys).await.unwrap();
+    let free = skipping.lock_rows_with_wait(&keys, RowLockWait::None);
+    let free = free.await.unwrap();
     assert_eq!(
         free.iter().map(|row| row.record.key).collect::<Vec<_>>(),
         [keys[0], keys[2]]

@@ -4,13 +4,13 @@
 use std::collections::HashMap;
 
 use proptest::prelude::*;
-use stock::domain::hold::{Held, Hold};
+use stock::domain::hold::Held;
 use stock::domain::levels::StockLevels;
 use stock::domain::log::LogEntry;
 use stock::domain::operation::{Id, Operation, Quantity, StockKey};
 use stock::domain::record::StockRecord;
 use stock::domain::request::{Change, ExpiresIn, OrderId, Request};
-use stock::internals::domain::{Rejection, StockRow, UnitOfWork, Writes};
+use stock::internals::domain::{Changeset, HoldRow, Rejection, StockRow, UnitOfWork};
 
 fn key(number: u64) -> StockKey {
     StockKey::new(number, 0).unwrap()
@@ -44,7 +44,7 @@ fn order(number: u64) -> OrderId {
 #[derive(Debug, Clone, Default)]
 struct Shelf {
     rows: HashMap<StockKey, StockRow>,
-    holds: HashMap<(StockKey, OrderId), Hold>,
+    holds: HashMap<(StockKey, OrderId), HoldRow>,
     log: Vec<LogEntry>,
 }
 
@@ -64,26 +64,27 @@ impl Shelf {
             .for_each(|row| work.put_row(*row, Some(7)));
         self.holds
             .values()
-            .for_each(|hold| work.put_hold(hold.clone()));
+            .for_each(|hold| work.put_hold_row(hold.clone()));
         let mut log = self.log.clone();
         log.sort_by(|a, b| (&a.request_id, a.position).cmp(&(&b.request_id, b.position)));
-        work.put_known(log);
+        work.put_logged_entries(log);
         work
     }
 
-    fn write(&mut self, writes: Writes) {
-        for write in writes.rows {
+    fn write(&mut self, changeset: Changeset) {
+        for write in changeset.rows {
             let before = self.rows.insert(write.row.record.key, write.row).unwrap();
             assert_eq!(
                 (before.record.version, before.fence),
                 (write.version, write.fence)
             );
         }
-        for mut hold in writes.holds {
-            hold.id.get_or_insert(1);
-            self.holds.insert((hold.key, hold.order_id.clone()), hold);
+        for mut row in changeset.holds {
+            row.hold.id.get_or_insert(1);
+            self.holds
+                .insert((row.hold.key, row.hold.order_id.clone()), row);
         }
-        self.log.extend(writes.entries);
+        self.log.extend(changeset.entries);
     }
 
     /// Log and holds must add up to the rows.
@@ -109,6 +110,7 @@ impl Shelf {
             let holds = self
                 .holds
                 .values()
+                .map(|stored| &stored.hold)
                 .filter(|hold| hold.key == row.record.key);
             let held = holds.fold(Held::default(), |sum, hold| Held {
                 locked: sum.locked + hold.held.locked,
@@ -149,13 +151,13 @@ proptest! {
             let mut work = combined.unit_of_work();
             for request in requests {
                 let mut alone = one_by_one.unit_of_work();
-                let answer = alone.apply(request);
-                prop_assert_eq!(&answer, &work.apply(request));
-                let writes = alone.into_writes();
-                prop_assert_eq!(writes == Writes::default(), answer.is_err(), "a rejected request leaves no trace");
-                one_by_one.write(writes);
+                let answer = alone.apply_or_replay(request);
+                prop_assert_eq!(&answer, &work.apply_or_replay(request));
+                let changeset = alone.into_changeset();
+                prop_assert_eq!(changeset == Changeset::default(), answer.is_err(), "a rejected request leaves no trace");
+                one_by_one.write(changeset);
             }
-            combined.write(work.into_writes());
+            combined.write(work.into_changeset());
             combined.check();
         }
         prop_assert_eq!(&one_by_one.rows, &combined.rows);
@@ -164,10 +166,10 @@ proptest! {
         for request in &requests {
             let known = combined.log.iter().any(|entry| entry.request_id == request.request_id);
             if known {
-                prop_assert!(again.apply(request).unwrap().replayed);
+                prop_assert!(again.apply_or_replay(request).unwrap().replayed);
             }
         }
-        prop_assert_eq!(again.into_writes(), Writes::default());
+        prop_assert_eq!(again.into_changeset(), Changeset::default());
     }
 }
 
@@ -178,13 +180,16 @@ fn a_request_that_comes_twice_in_one_transaction_is_applied_once() {
         change(0, Operation::Lock, 10),
         change(1, Operation::Add, 1),
     ]);
-    let first = work.apply(&request).unwrap();
+    let first = work.apply_or_replay(&request).unwrap();
     assert!(!first.replayed);
-    let second = work.apply(&request).unwrap();
+    let second = work.apply_or_replay(&request).unwrap();
     assert_eq!((second.replayed, second.records), (true, first.records));
     let other = Request::one(change(0, Operation::Add, 1)).id(request.request_id);
-    assert_eq!(work.apply(&other).unwrap_err().code(), "request_conflict");
-    assert_eq!(work.into_writes().entries.len(), 2);
+    assert_eq!(
+        work.apply_or_replay(&other).unwrap_err().rejection.code(),
+        "request_conflict"
+    );
+    assert_eq!(work.into_changeset().entries.len(), 2);
 }
 
 #[test]
@@ -192,27 +197,35 @@ fn a_unit_of_work_sorts_its_rows_log_entries_and_holds_by_record() {
     let mut work = Shelf::new().unit_of_work();
     for number in [2, 0, 1, 0] {
         let lock = change(number, Operation::Lock, 1).order(order(9 - number));
-        work.apply(&Request::batch(vec![lock])).unwrap();
+        work.apply_or_replay(&Request::batch(vec![lock])).unwrap();
     }
-    let writes = work.into_writes();
-    assert!(writes.rows.is_sorted_by_key(|write| write.row.record.key));
+    let changeset = work.into_changeset();
     assert!(
-        writes
+        changeset
+            .rows
+            .is_sorted_by_key(|write| write.row.record.key)
+    );
+    assert!(
+        changeset
             .entries
             .is_sorted_by_key(|entry| (entry.key, entry.version))
     );
-    assert!(writes.holds.is_sorted_by_key(|hold| hold.key));
+    assert!(changeset.holds.is_sorted_by_key(|row| row.hold.key));
     assert_eq!(
-        (writes.rows.len(), writes.entries.len(), writes.holds.len()),
+        (
+            changeset.rows.len(),
+            changeset.entries.len(),
+            changeset.holds.len()
+        ),
         (3, 4, 3)
     );
     assert!(
-        writes
+        changeset
             .rows
             .iter()
             .all(|write| (write.fence, write.row.fence) == (3, 7)),
         "{:?}",
-        writes.rows
+        changeset.rows
     );
 }
 
@@ -227,8 +240,9 @@ fn a_unit_of_work_rejects_a_change_to_a_resident_record() {
         None,
     );
     let rejection = work
-        .apply(&Request::batch(vec![change(0, Operation::Add, 1)]))
-        .unwrap_err();
+        .apply_or_replay(&Request::batch(vec![change(0, Operation::Add, 1)]))
+        .unwrap_err()
+        .rejection;
     assert_eq!(rejection, Rejection::Resident { key: key(0) });
 }
 
@@ -240,11 +254,16 @@ fn retrying_a_request_whose_log_entries_are_partly_pruned_is_a_conflict() {
     ]);
     let mut shelf = Shelf::new();
     let mut work = shelf.unit_of_work();
-    work.apply(&request).unwrap();
-    shelf.write(work.into_writes());
+    work.apply_or_replay(&request).unwrap();
+    shelf.write(work.into_changeset());
     shelf.log.remove(0);
     assert_eq!(
-        shelf.unit_of_work().apply(&request).unwrap_err().code(),
+        shelf
+            .unit_of_work()
+            .apply_or_replay(&request)
+            .unwrap_err()
+            .rejection
+            .code(),
         "request_conflict"
     );
 }
@@ -258,9 +277,9 @@ fn one_unit_of_work_applies_twenty_thousand_requests() {
         .collect();
 
     requests.iter().for_each(|request| {
-        work.apply(request).unwrap();
+        work.apply_or_replay(request).unwrap();
     });
-    let entries = work.into_writes().entries.len();
+    let entries = work.into_changeset().entries.len();
 
     assert_eq!(entries, 20_000);
 }

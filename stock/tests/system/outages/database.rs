@@ -195,6 +195,6 @@ async fn change(transaction: &mut Transaction, key: StockKey) -> Result<(), Stor
     let mut work = UnitOfWork::default();
     work.put_row(before, None);
     let lock = Change::new(key, Operation::Lock, records::quantity(1));
-    work.apply(&Request::one(lock)).unwrap();
-    transaction.put(&work.into_writes()).await
+    work.apply_or_replay(&Request::one(lock)).unwrap();
+    transaction.save(&work.into_changeset()).await
 }

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use super::entry::AcceptedRequest;
 use crate::domain::record::{RowWrite, StockRecord};
-use crate::domain::unit_of_work::UnitOfWork;
-use crate::store::{Store, StoreError, Transaction};
+use crate::domain::unit_of_work::RejectionWithLine;
+use crate::store::{RowLockWait, Store, StoreError, Transaction, TransactionNeeds};
 
 /// How many times a conflicting transaction is tried. Instances that start together compete
 /// for the same rows.
@@ -50,36 +50,28 @@ async fn apply_requests<'a>(
     transaction: &mut Transaction,
     accepted: &'a [AcceptedRequest],
 ) -> Result<RecordsAndRejections<'a>, StoreError> {
-    let requests = || accepted.iter().map(|accepted| &accepted.request);
-    let mut keys: Vec<_> = requests().flat_map(|request| request.keys()).collect();
+    let requests: Vec<_> = accepted.iter().map(|accepted| &accepted.request).collect();
+    let mut keys: Vec<_> = requests.iter().flat_map(|request| request.keys()).collect();
     keys.sort_unstable();
     keys.dedup();
-    let rows = transaction.lock_rows(&keys).await?;
-    let ids: Vec<_> = requests()
-        .map(|request| request.request_id.clone())
-        .collect();
-    let logged = transaction.find_requests(&ids).await?;
-    let known: HashSet<_> = logged
-        .iter()
-        .map(|entry| entry.request_id.clone())
-        .collect();
-
-    let mut work = UnitOfWork::default();
-    work.put_known(logged);
-    for row in &rows {
-        work.put_row(*row, None);
-    }
-    let needed = work.needed_holds(requests());
-    if !needed.is_empty() {
-        for hold in transaction.find_holds(&needed).await? {
-            work.put_hold(hold);
-        }
-    }
-
-    let epochs: HashSet<_> = rows
+    let needs = TransactionNeeds {
+        keys: &keys,
+        wait: RowLockWait::Long,
+        requests: &requests,
+        fence: false,
+    };
+    let locked = transaction.try_lock_rows_and_read(needs).await?;
+    let locked = locked.expect("a long wait ends with the rows or with an error");
+    let logged = locked.logged.iter();
+    let known: HashSet<_> = logged.map(|entry| entry.request_id.clone()).collect();
+    let epochs: HashSet<_> = locked
+        .rows
         .iter()
         .filter_map(|row| Some((row.record.key, row.resident_epoch?)))
         .collect();
+    let first_row = locked.rows.first().copied();
+
+    let mut work = locked.into_unit_of_work(|_| None);
     let (mut records, mut rejected) = RecordsAndRejections::default();
     for one in accepted {
         let is_current = one.epochs.iter().all(|epoch| epochs.contains(epoch));
@@ -88,20 +80,20 @@ async fn apply_requests<'a>(
             rejected.push((one, reason.to_owned()));
             continue;
         }
-        match work.apply(&one.request) {
+        match work.apply_or_replay(&one.request) {
             Ok(answer) => records.extend(answer.records),
-            Err(rejection) => rejected.push((one, rejection.to_string())),
+            Err(RejectionWithLine { rejection, .. }) => rejected.push((one, rejection.to_string())),
         }
     }
-    let mut writes = work.into_writes();
-    if writes.rows.is_empty() {
+    let mut changeset = work.into_changeset();
+    if changeset.rows.is_empty() {
         // There is nothing to write, for example because another instance has already written these
         // requests. Its commit may be visible but not yet on disk, and the caller is about to
         // delete the requests from Redis. So rewrite one row unchanged: commits reach the disk in
         // order, so this commit makes the earlier one durable too.
-        let unchanged = rows.first().map(|row| RowWrite::new(row, *row));
-        writes.rows.extend(unchanged);
+        let unchanged = first_row.map(|row| RowWrite::new(&row, row));
+        changeset.rows.extend(unchanged);
     }
-    transaction.put(&writes).await?;
+    transaction.save(&changeset).await?;
     Ok((records, rejected))
 }

@@ -64,10 +64,10 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
 
     /// Tells the node about its peers, before its first request.
     ///
-    /// From then on, the node itself must reject new locks for the length of [`Peers::quarantine`]
-    /// after a restart ([`Cause::Quarantined`]), while it is a replica ([`Cause::Replica`]), and if
-    /// it is the same server as another node ([`Cause::SameServer`]). A node that wraps another one
-    /// must forward this call.
+    /// From then on, the node itself must reject new locks for the length of
+    /// [`Peers::restart_guard_period`] after a restart ([`Cause::Quarantined`]), while it is a
+    /// replica ([`Cause::Replica`]), and if it is the same server as another node
+    /// ([`Cause::SameServer`]). A node that wraps another one must forward this call.
     #[doc(hidden)]
     fn join(&self, peers: &Peers);
 

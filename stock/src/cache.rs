@@ -9,11 +9,11 @@
 //! - **In the process** the cache also keeps the largest version that this instance knows. An older
 //!   record is neither kept nor returned: once a response or a rejection has shown version 7, no
 //!   read here returns version 6. While Redis does not respond, no messages about changes arrive.
-//!   Then the cache drops its records, and keeps new ones for [`Settings::blind`].
+//!   Then the cache drops its records, and keeps new ones for [`Settings::ttl_without_redis`].
 //!
 //! Changes do not wait for Redis: a task writes committed records there. Reads wait for
-//! [`Settings::patience`] at most. If many callers miss the same record, one of them reads it from
-//! the database.
+//! [`Settings::read_timeout`] at most. If many callers miss the same record, one of them reads it
+//! from the database.
 //!
 //! An instance that cannot reach Redis writes its records once it has reconnected. Until then, or
 //! if it dies before, other instances may read the old version for twice [`Settings::ttl`]: once in
@@ -57,9 +57,9 @@ pub struct Settings {
     pub ttl: Duration,
     /// How long a record is kept in this process while Redis does not respond. The default is half
     /// a second.
-    pub blind: Duration,
+    pub ttl_without_redis: Duration,
     /// How long a read waits for Redis. The default is 50 milliseconds.
-    pub patience: Duration,
+    pub read_timeout: Duration,
     /// The pause between two health checks of Redis. The default is 500 milliseconds. A check
     /// times out after a second.
     pub heartbeat: Duration,
@@ -72,8 +72,8 @@ impl Default for Settings {
             database: None,
             capacity: 100_000,
             ttl: Duration::from_secs(300),
-            blind: Duration::from_millis(500),
-            patience: Duration::from_millis(50),
+            ttl_without_redis: Duration::from_millis(500),
+            read_timeout: Duration::from_millis(50),
             heartbeat: Duration::from_millis(500),
         }
     }

@@ -15,7 +15,7 @@ pub mod operation;
 pub(crate) mod order;
 pub(crate) mod plural;
 pub mod record;
-pub(crate) mod refusal;
+pub(crate) mod rejection_reason;
 pub mod request;
 pub mod sku;
 pub mod unit_of_work;

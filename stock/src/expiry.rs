@@ -118,7 +118,7 @@ impl HoldExpiry {
             return Ok(None);
         };
         let pass = self.unlock_all_expired_holds().await;
-        lock.end().await;
+        lock.release().await;
         pass.map(Some)
     }
 

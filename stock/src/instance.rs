@@ -35,8 +35,9 @@ use self::router::Router;
 use crate::cache::{self, Cached};
 use crate::failpoint;
 use crate::repository::{Resident, StockRepository};
-use crate::settings::{LEASE, RepositoryKind, Settings};
-use crate::store::{self, Access, Store, Writers};
+use crate::settings::{RepositoryKind, Settings};
+use crate::store::{self, Locking, Store, StoreOptions};
+use crate::timing::DEFAULT_LEASE_TTL;
 
 /// An instance. Its parts may be used concurrently. [`close`](Self::close) ends it.
 #[derive(Debug)]
@@ -68,16 +69,16 @@ impl Instance {
     pub(crate) async fn open_with_config(config: &Config) -> anyhow::Result<Self> {
         failpoint::plant_from_env();
         let locks = Locks::new(config)?;
-        let writers = match config.repository {
-            RepositoryKind::Redlock | RepositoryKind::Resident => Writers::HoldLeases,
-            RepositoryKind::RowLock => Writers::Queue,
+        let locking = match config.repository {
+            RepositoryKind::Redlock | RepositoryKind::Resident => Locking::Leases,
+            RepositoryKind::RowLock => Locking::RowLocks,
         };
-        let access = Access {
-            lease: LEASE,
-            writers,
+        let store_options = StoreOptions {
+            lease: DEFAULT_LEASE_TTL,
+            locking,
             connections: config.connections,
         };
-        let store = store::open_with(&config.database, access).await;
+        let store = store::open_with(&config.database, store_options).await;
         let store = store.with_context(|| format!("{} cannot be opened", config.database))?;
         let opened = Self::from_store(config, store.clone(), locks).await;
         if opened.is_err() {

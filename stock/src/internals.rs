@@ -16,7 +16,7 @@ pub mod domain {
     pub use crate::domain::log::audit::{Audit, Discrepancy, LogSummary};
     pub use crate::domain::order::{OrderLine, OrderRequest, Verb};
     pub use crate::domain::record::row::{RowWrite, StockRow};
-    pub use crate::domain::refusal::Refusal;
+    pub use crate::domain::rejection_reason::RejectionReason;
     pub use crate::domain::unit_of_work::changed::Changed;
     pub use crate::domain::unit_of_work::rejection::Rejection;
     pub use crate::domain::unit_of_work::work::{Changeset, UnitOfWork};
@@ -57,13 +57,14 @@ pub mod service {
 }
 
 pub mod settings {
-    pub use crate::settings::{
-        LEASE, SHORTEST_TOKEN, ServiceSettings, Settings, SettingsError, Tokens,
-    };
+    pub use crate::settings::{MIN_TOKEN_LENGTH, ServiceSettings, Settings, SettingsError, Tokens};
+    pub use crate::timing::DEFAULT_LEASE_TTL;
 }
 
 pub mod store {
-    pub use crate::store::database::{Access, Creation, Store, Writers, audit, open, open_with};
+    pub use crate::store::database::{
+        Creation, Locking, Store, StoreOptions, audit, open, open_with,
+    };
     pub use crate::store::db::url::{DatabaseUrl, MySqlUrl, SqliteUrl};
     pub use crate::store::error::StoreError;
     pub use crate::store::lock_nodes::LockNodes;

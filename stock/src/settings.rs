@@ -24,7 +24,7 @@ use std::time::Duration;
 use clap::ArgAction;
 use http::HeaderValue;
 
-pub(crate) use self::environment::{Shown, shown, without_unusable_variables};
+pub(crate) use self::environment::{SettingValue, setting_values, without_unusable_variables};
 #[cfg(feature = "service")]
 pub(crate) use self::service::Advertise;
 pub use self::service::ServiceSettings;
@@ -48,11 +48,8 @@ use crate::store::{DatabaseUrl, InvalidDatabaseUrl};
 /// The default database.
 pub(crate) const DEFAULT_DATABASE: &str = "sqlite:stock.db";
 
-/// The default TTL of leases. `STOCK_LOCK_TTL` overrides it for `stock serve`.
-pub const LEASE: Duration = crate::timing::DEFAULT_LEASE_TTL;
-
 /// The minimum length of the token if other machines can connect.
-pub const SHORTEST_TOKEN: usize = 16;
+pub const MIN_TOKEN_LENGTH: usize = 16;
 
 /// The settings. Help and errors show the variable name in place of each value.
 #[derive(Debug, Clone, clap::Args)]
@@ -280,9 +277,9 @@ impl Settings {
     pub fn check_exposure(&self) -> Result<(), SettingsError> {
         let problem = match self.api_token.as_ref().map(|token| token.reveal().len()) {
             _ if self.bind.ip().is_loopback() => return Ok(()),
-            Some(SHORTEST_TOKEN..) => return Ok(()),
+            Some(MIN_TOKEN_LENGTH..) => return Ok(()),
             Some(length) => {
-                format!("has {length} characters, but needs at least {SHORTEST_TOKEN}")
+                format!("has {length} characters, but needs at least {MIN_TOKEN_LENGTH}")
             }
             None => "is not set, and neither is STOCK_TOKENS".to_owned(),
         };

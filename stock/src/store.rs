@@ -49,7 +49,7 @@ pub(crate) use self::changeset::{LockedData, TransactionNeeds};
 #[cfg(feature = "service")]
 pub(crate) use self::database::open_for_reading;
 pub(crate) use self::database::{
-    Access, Creation, DatabaseLock, Store, Writers, audit, open, open_with,
+    Creation, DatabaseLock, Locking, Store, StoreOptions, audit, open, open_with,
 };
 pub(crate) use self::db::backup;
 pub(crate) use self::db::url;

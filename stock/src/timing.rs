@@ -7,7 +7,7 @@ use std::time::Duration;
 /// second longer than this, which frees the rows of a frozen instance. `STOCK_LOCK_TTL` does not
 /// change that timeout, because other instances wait only for a frozen instance's rows, never for
 /// its leases.
-pub(crate) const DEFAULT_LEASE_TTL: Duration = Duration::from_secs(10);
+pub const DEFAULT_LEASE_TTL: Duration = Duration::from_secs(10);
 
 /// The short and the medium wait for row locks, in milliseconds. They are literals so that
 /// `concat!` can put them into SQL text.

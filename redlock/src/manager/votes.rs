@@ -109,7 +109,7 @@ impl Redlock {
 
     /// Returns how long the restart guard lasts, or `None` if it is off.
     pub fn restart_guard_length(&self) -> Option<Duration> {
-        self.shared.peers.quarantine()
+        self.shared.peers.restart_guard_period()
     }
 
     /// Finds out which nodes vote by inspecting and briefly locking `name`. Returns `None` if the

@@ -171,7 +171,7 @@ impl Eligibility {
         } else if has_moved {
             self.note_demotion();
         }
-        let guard = self.peers.as_ref().and_then(Peers::quarantine);
+        let guard = self.peers.as_ref().and_then(Peers::restart_guard_period);
         let is_after_failover = has_moved || age.is_some_and(|age| Some(age) < guard);
         self.following = Some(FollowedPrimary {
             primary,
@@ -217,11 +217,11 @@ impl Eligibility {
         // longest lease of any client. Read its length before `meet` replaces the server's last
         // report, because a restarted server has forgotten the longer leases that it reported
         // earlier.
-        let before = peers.quarantine();
+        let before = peers.restart_guard_period();
         let longer_before = peers.longer_max_ttl_of_other_clients();
         peers.meet(name, info);
         let was_replica = std::mem::replace(&mut self.is_replica, info.role == Role::Replica);
-        if let Some(length) = peers.quarantine().max(before) {
+        if let Some(length) = peers.restart_guard_period().max(before) {
             let was_promoted = was_replica && !self.is_replica;
             self.restart_guard
                 .observe(info.start_report(), was_promoted, length, now);

@@ -58,7 +58,7 @@ pub struct NodeInfo {
 pub enum Role {
     /// The server accepts writes.
     #[default]
-    Master,
+    Primary,
     /// The server replicates another server.
     Replica,
 }

@@ -106,7 +106,7 @@ impl Peers {
 
     /// Returns how long a node is kept from voting after it starts, based on the longest lease that
     /// any node has reported. Returns `None` if the restart guard is off.
-    pub fn quarantine(&self) -> Option<Duration> {
+    pub fn restart_guard_period(&self) -> Option<Duration> {
         let reported = self.longer_max_ttl_of_other_clients().unwrap_or_default();
         self.limits.restart_guard_period(self.guard, reported)
     }
@@ -114,7 +114,7 @@ impl Peers {
     /// Whether the restart guard is off, or shorter than its default.
     #[cfg(feature = "sentinel")]
     pub(super) fn has_short_restart_guard(&self) -> bool {
-        self.quarantine()
+        self.restart_guard_period()
             < self
                 .limits
                 .restart_guard_period(RestartGuard::MaxTtl, Duration::ZERO)
@@ -241,7 +241,7 @@ mod tests {
     #[test]
     fn the_restart_quarantine_follows_the_largest_max_ttl_on_any_node() {
         let (peers, seconds) = (peers(), |peers: &Peers| {
-            peers.quarantine().unwrap().as_secs()
+            peers.restart_guard_period().unwrap().as_secs()
         });
         assert_eq!(seconds(&peers), 11);
         peers.meet(

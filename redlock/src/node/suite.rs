@@ -627,7 +627,7 @@ impl Suite {
                     Some(""),
                     "a node reports its run id"
                 );
-                assert_eq!(info.role, Role::Master, "a lock node is a master");
+                assert_eq!(info.role, Role::Primary, "a lock node is a primary");
             }
             Ok(Reply::Info(None)) => {}
             other => panic!("info returns info: {other:?}"),

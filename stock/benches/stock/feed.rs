@@ -37,7 +37,7 @@ struct Change {
 /// A request whose id has the microseconds since the `start` of the measurement. In the warm-up it
 /// has no time.
 pub(crate) fn timed_lock(variant: u64, start: Instant) -> String {
-    let id = RequestId::make();
+    let id = RequestId::generate();
     match Instant::now().checked_duration_since(start) {
         Some(sent) => request::lock(variant, format!("{id}-at-{}", sent.as_micros())),
         None => request::lock(variant, id),

@@ -143,7 +143,7 @@ impl Client {
         let variant = self.load.plan.variants[0];
         let (request, entries) = match self.load.plan.scene.asks {
             Asks::PaidOrders | Asks::ReplacedOrders => return self.buy(due).await,
-            Asks::Units => (request::lock(variant, RequestId::make()), 1),
+            Asks::Units => (request::lock(variant, RequestId::generate()), 1),
             Asks::FollowedUnits => (feed::timed_lock(variant, self.load.period.start), 1),
             Asks::ReadsByIds => (request::get(&format!("stocks/{variant}/0")), 0),
             Asks::ReadsBySku => (request::get(&format!("levels?sku=SKU-{variant}")), 0),

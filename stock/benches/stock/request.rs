@@ -16,7 +16,7 @@ pub(crate) struct Checkout {
 impl Checkout {
     /// A new order with one unit of each article.
     pub(crate) fn new(plan: &Plan, articles: &[usize]) -> Self {
-        let id = RequestId::make();
+        let id = RequestId::generate();
         let line = |article: &usize| {
             let variant = plan.variants[*article];
             format!(r#"{{"sku":"SKU-{variant}","quantity":1}}"#)

@@ -60,7 +60,7 @@ impl LocalLevel {
             clear_count: AtomicU64::new(0),
             is_subscribed: AtomicBool::new(false),
             ttl: settings.ttl,
-            short_ttl: settings.blind,
+            short_ttl: settings.ttl_without_redis,
         }
     }
 
@@ -252,7 +252,7 @@ mod tests {
     #[test]
     fn without_invalidation_messages_the_local_cache_keeps_records_only_briefly() {
         let settings = Settings {
-            blind: Duration::ZERO,
+            ttl_without_redis: Duration::ZERO,
             ..Settings::default()
         };
         let local = LocalLevel::new(&settings);

@@ -57,7 +57,7 @@ impl RedisLevel {
         Self {
             connection: RwLock::new(None),
             generation: AtomicU64::new(0),
-            read_timeout: settings.patience,
+            read_timeout: settings.read_timeout,
             channel: cache_channel_name(
                 settings
                     .redis

@@ -16,7 +16,7 @@ use crate::cache::{self, Cached, Warmed};
 use crate::instance::{check_node_urls, lock_nodes};
 use crate::redis_address::RedisAddress;
 use crate::repository::Engine;
-use crate::settings::{Settings, SettingsError, Shown, WarmEntry, WarmList, shown};
+use crate::settings::{SettingValue, Settings, SettingsError, WarmEntry, WarmList, setting_values};
 use crate::store::{self, DatabaseUrl, Store};
 
 #[derive(Debug, Subcommand)]
@@ -228,10 +228,10 @@ pub(crate) async fn migrate(settings: &Settings) -> anyhow::Result<()> {
 
 /// `stock config`: prints every setting with its value and source. Secrets are masked.
 pub(crate) fn print_config(matches: &ArgMatches, as_json: bool) -> anyhow::Result<()> {
-    let settings = shown(matches);
+    let settings = setting_values(matches);
     if as_json {
         let settings = settings.iter().map(|shown| {
-            let Shown { variable, flag, value, source } = shown;
+            let SettingValue { variable, flag, value, source } = shown;
             json!({ "name": variable, "flag": flag, "value": value, "source": source, "from": describe_setting_source(shown) })
         });
         return print_line(serde_json::to_string_pretty(&settings.collect::<Vec<_>>())?);
@@ -252,7 +252,7 @@ pub(crate) fn print_config(matches: &ArgMatches, as_json: bool) -> anyhow::Resul
 }
 
 /// The source of a value: `flag --bind`, `env STOCK_BIND`, or `default`.
-fn describe_setting_source(shown: &Shown) -> String {
+fn describe_setting_source(shown: &SettingValue) -> String {
     match shown.source {
         "flag" => format!("flag {}", shown.flag),
         "env" => format!("env {}", shown.variable),

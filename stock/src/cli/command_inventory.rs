@@ -74,7 +74,7 @@ pub(super) async fn flush_cache_updates(inventory: &Inventory) -> bool {
 /// records have expired.
 pub(super) async fn wait_for_expiry_of_unshared_caches(settings: &Settings) {
     if settings.redis_host.is_none() {
-        tokio::time::sleep(cache::Settings::default().blind).await;
+        tokio::time::sleep(cache::Settings::default().ttl_without_redis).await;
     }
 }
 

@@ -126,7 +126,7 @@ struct Comparison {
 /// Compares all resident records, and prints what is wrong.
 async fn compare_redis_with_database(instance: &Instance) -> anyhow::Result<Comparison> {
     let resident = resident_repository(instance)?;
-    resident.settle(WRITE_BACK_TIMEOUT).await?;
+    resident.wait_for_write_back(WRITE_BACK_TIMEOUT).await?;
     let mut comparison = Comparison::default();
     for record in all_residents(instance).await? {
         // Skip a record that has left Redis since the list was read.
@@ -165,7 +165,7 @@ async fn list(instance: &Instance) -> anyhow::Result<ExitCode> {
 
 /// Prints the orders that the database has rejected, and returns their number.
 async fn print_rejected_orders(resident: &Resident) -> anyhow::Result<usize> {
-    let refused = resident.refused().await?;
+    let refused = resident.rejected_orders().await?;
     for order in &refused {
         print_line(format_args!(
             "refused: request {}, {}: {}",

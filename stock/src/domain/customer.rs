@@ -20,7 +20,7 @@ impl CustomerRow {
     /// Two replacements of a new order may have no record in common, so row locks cannot serialize
     /// them. If neither sees the other's changes, both add the same revision, and the primary key
     /// rejects the slower one. The row belongs to neither a real order nor a real customer, so
-    /// older versions never read it.
+    /// no limit counts it.
     pub(crate) fn for_cart_revision(order_id: &OrderId, position: u64) -> Self {
         Self {
             order_id: order_id.cart_revisions_id(),

@@ -19,7 +19,7 @@ use crate::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId};
 use crate::failpoint::planted;
 
 pub use crate::domain::held::Held;
-pub(crate) use crate::domain::refusal::Refusal;
+pub(crate) use crate::domain::rejection_reason::RejectionReason;
 
 /// Whether anything is left of a hold, and if not, why.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -105,7 +105,7 @@ impl Hold {
 
     /// Returns the request that unlocks the expired units. It is applied only once, even if several
     /// instances send it. If the hold has changed meanwhile, it is rejected with
-    /// [`Refusal::HoldChanged`]. Returns `None` for a hold that does not expire.
+    /// [`RejectionReason::HoldChanged`]. Returns `None` for a hold that does not expire.
     #[must_use]
     pub fn expire(&self) -> Option<Request> {
         Self::request_to_expire_all(std::slice::from_ref(self))
@@ -115,9 +115,9 @@ impl Hold {
     pub(crate) fn request_to_expire_all(holds: &[Self]) -> Option<Request> {
         let first = holds.first()?;
         let (id, ended_at) = (first.id?, first.ends_at()?);
-        // For a single hold, put the number of locked units into the request id, as older versions
-        // of this program do. If an old and a new instance both expire the hold, they use the same
-        // id. The second request then counts as a retry, so the units are unlocked only once.
+        // NOTE: these ids are stored, and must not change. If two instances both expire the hold,
+        // they use the same id. The second request then counts as a retry, so the units are
+        // unlocked only once.
         let request_id = match holds.len() {
             1 => RequestId::for_expiry(id, ended_at, first.held.locked),
             count => RequestId::for_expiry(id, ended_at, format_args!("x{count}")),
@@ -144,7 +144,7 @@ impl Hold {
         stock_id: u64,
         order_id: &OrderId,
         change: &Change,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, RejectionReason> {
         let (operation, quantity) = (change.operation, change.quantity.get());
         let Some(hold) = hold.filter(|hold| hold.state == HoldState::Open) else {
             return Self::open(hold, stock_id, order_id, change);
@@ -152,7 +152,7 @@ impl Hold {
         if let Some(ended_at) = change.expired_at
             && (hold.ends_at() != Some(ended_at) || hold.held.locked != quantity)
         {
-            return Err(Refusal::HoldChanged {
+            return Err(RejectionReason::HoldChanged {
                 order_id: order_id.clone(),
             });
         }
@@ -186,13 +186,13 @@ impl Hold {
 
     /// Returns the error for a request that needs more units than the order holds, possibly because
     /// some have expired.
-    fn too_few_held_error(&self, operation: Operation, quantity: u64) -> Refusal {
+    fn too_few_held_error(&self, operation: Operation, quantity: u64) -> RejectionReason {
         let order_id = self.order_id.clone();
         match operation {
             Operation::Unlock | Operation::Reserve if self.lapsed => {
-                Refusal::HoldExpired { order_id }
+                RejectionReason::HoldExpired { order_id }
             }
-            _ => Refusal::HoldExceeded {
+            _ => RejectionReason::HoldExceeded {
                 order_id,
                 held: self.held,
                 operation,
@@ -208,16 +208,16 @@ impl Hold {
         stock_id: u64,
         order_id: &OrderId,
         change: &Change,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, RejectionReason> {
         if change.operation != Operation::Lock {
             return Err(match closed {
-                None => Refusal::HoldNotFound {
+                None => RejectionReason::HoldNotFound {
                     order_id: order_id.clone(),
                 },
-                Some(_) if change.expired_at.is_some() => Refusal::HoldChanged {
+                Some(_) if change.expired_at.is_some() => RejectionReason::HoldChanged {
                     order_id: order_id.clone(),
                 },
-                Some(hold) if hold.state == HoldState::Expired => Refusal::HoldExpired {
+                Some(hold) if hold.state == HoldState::Expired => RejectionReason::HoldExpired {
                     order_id: order_id.clone(),
                 },
                 Some(hold) => hold.too_few_held_error(change.operation, change.quantity.get()),
@@ -245,7 +245,7 @@ pub(crate) fn apply_change(
     row: &StockRow,
     hold: Option<&Hold>,
     change: &Change,
-) -> Result<(StockLevels, Held, Option<Hold>), Refusal> {
+) -> Result<(StockLevels, Held, Option<Hold>), RejectionReason> {
     let (before, operation, quantity) = (row.record.levels, change.operation, change.quantity);
     let Some(order_id) = change.hold_of() else {
         let levels = before.apply(operation, quantity)?;
@@ -260,7 +260,7 @@ pub(crate) fn apply_change(
             all.source_level(operation),
             row.held.source_level(operation),
         );
-        return Err(Refusal::IsHeld {
+        return Err(RejectionReason::IsHeld {
             units,
             level,
             held,

@@ -146,7 +146,7 @@ impl OrderRequest {
     #[must_use]
     pub fn new(order_id: OrderId, verb: Verb) -> Self {
         Self {
-            request_id: RequestId::make(),
+            request_id: RequestId::generate(),
             order_id,
             verb,
             reason: None,

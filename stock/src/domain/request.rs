@@ -61,7 +61,7 @@ impl Request {
     /// Makes a request with several changes and a new id.
     #[must_use]
     pub fn batch(changes: Vec<Change>) -> Self {
-        Self::with_id(RequestId::make(), changes)
+        Self::with_id(RequestId::generate(), changes)
     }
 
     /// Makes a request whose id is known.
@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn new_random_request_ids_are_valid_and_distinct() {
-        let (first, second) = (RequestId::make(), RequestId::make());
+        let (first, second) = (RequestId::generate(), RequestId::generate());
         assert_ne!(first, second);
         assert_eq!(RequestId::new(first.as_str()).unwrap(), first);
     }

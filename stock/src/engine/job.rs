@@ -11,8 +11,7 @@ use crate::domain::request::{OrderId, Request, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection, RejectionWithLine};
 use crate::store::conflict::ConflictCause;
 
-/// A request plus the context that each layer needs to run it. Other crates cannot name this type,
-/// so it is free to gain fields.
+/// A request plus the context that each layer needs to run it.
 #[derive(Debug, Clone)]
 pub struct Job {
     /// What to apply.
@@ -72,8 +71,7 @@ impl Job {
 /// The records after a job was applied, or the reason why it failed.
 pub type JobResult = Result<Answer, JobError>;
 
-/// Why a job failed. Other crates see a [`RepositoryError`] instead and cannot name this type, so
-/// it is free to gain variants.
+/// Why a job failed, with the details that the layers above need to retry it or update a cache.
 #[derive(Debug, Clone)]
 pub enum JobError {
     /// The stock does not allow the request.
@@ -114,7 +112,7 @@ impl JobError {
         }
     }
 
-    /// Converts this error into the one that other crates see.
+    /// Drops the details.
     pub(crate) fn into_repository_error(self) -> RepositoryError {
         match self {
             Self::Rejected { rejection, .. } => rejection.into(),

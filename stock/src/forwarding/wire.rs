@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub(super) use self::request::WireRequest;
 use crate::domain::code::Code;
 use crate::domain::hold::ExpiredLine;
-use crate::domain::hold::Refusal;
+use crate::domain::hold::RejectionReason;
 use crate::domain::levels::{LevelsError, StockLevels};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
@@ -116,7 +116,7 @@ impl From<JobResult> for Reply {
                 replayed: answer.replayed,
             },
             Err(JobError::Rejected {
-                rejection: Rejection::Refused { key, reason },
+                rejection: Rejection::NotAllowed { key, reason },
                 line,
                 records,
             }) => Shortage::of(&reason).map_or(Self::Returned, |shortage| Self::Short {
@@ -165,7 +165,7 @@ impl Reply {
                 line,
                 records,
             } => Some(Err(JobError::Rejected {
-                rejection: Rejection::refused(decode_key(short)?, shortage.into_refusal()?),
+                rejection: Rejection::not_allowed(decode_key(short)?, shortage.into_reason()?),
                 line,
                 records: parsed(records)?,
             })),
@@ -179,16 +179,16 @@ impl Reply {
 }
 
 impl Shortage {
-    fn of(refusal: &Refusal) -> Option<Self> {
-        match *refusal {
-            Refusal::Levels(LevelsError::InsufficientStock {
+    fn of(reason: &RejectionReason) -> Option<Self> {
+        match *reason {
+            RejectionReason::Levels(LevelsError::InsufficientStock {
                 available,
                 quantity,
             }) => Some(Self::Stock {
                 available,
                 quantity,
             }),
-            Refusal::Kept {
+            RejectionReason::Kept {
                 available,
                 quantity,
                 keep,
@@ -197,8 +197,10 @@ impl Shortage {
                 quantity,
                 keep,
             }),
-            Refusal::NoWarehouse { quantity, most } => Some(Self::NoWarehouse { quantity, most }),
-            Refusal::LimitExceeded {
+            RejectionReason::NoWarehouse { quantity, most } => {
+                Some(Self::NoWarehouse { quantity, most })
+            }
+            RejectionReason::LimitExceeded {
                 product_id,
                 limit,
                 units,
@@ -211,7 +213,7 @@ impl Shortage {
         }
     }
 
-    fn into_refusal(self) -> Option<Refusal> {
+    fn into_reason(self) -> Option<RejectionReason> {
         Some(match self {
             Self::Stock {
                 available,
@@ -225,17 +227,17 @@ impl Shortage {
                 available,
                 quantity,
                 keep,
-            } => Refusal::Kept {
+            } => RejectionReason::Kept {
                 available,
                 quantity,
                 keep,
             },
-            Self::NoWarehouse { quantity, most } => Refusal::NoWarehouse { quantity, most },
+            Self::NoWarehouse { quantity, most } => RejectionReason::NoWarehouse { quantity, most },
             Self::Limit {
                 product,
                 limit,
                 units,
-            } => Refusal::LimitExceeded {
+            } => RejectionReason::LimitExceeded {
                 product_id: Id::new(product).ok()?,
                 limit,
                 units,

@@ -7,9 +7,10 @@ use redlock::{Redlock, RestartGuard};
 
 use crate::engine::LeaseQueuing;
 use crate::redis_address::RedisAddress;
-use crate::settings::{LEASE, RepositoryKind, Secret, Settings, SettingsError};
+use crate::settings::{RepositoryKind, Secret, Settings, SettingsError};
 use crate::store::DatabaseUrl;
 use crate::store::url::SqliteUrl;
+use crate::timing::DEFAULT_LEASE_TTL;
 
 /// Everything that an instance needs in order to open. The defaults are those of the settings.
 #[derive(Debug, Clone)]
@@ -80,7 +81,7 @@ impl Default for Config {
             migrates: true,
             repository: RepositoryKind::default(),
             locks: LockSource::InProcess,
-            lock_ttl: LEASE,
+            lock_ttl: DEFAULT_LEASE_TTL,
             restart_guard: RestartGuard::MaxTtl,
             redis: None,
             resident_lag: Duration::ZERO,
@@ -111,7 +112,7 @@ impl Config {
             migrates: settings.migrates(),
             repository: settings.repository,
             locks,
-            lock_ttl: LEASE,
+            lock_ttl: DEFAULT_LEASE_TTL,
             restart_guard: settings.redlock_restart_guard,
             redis: settings.redis()?,
             resident_lag: settings.resident_lag,

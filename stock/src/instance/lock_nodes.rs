@@ -7,8 +7,9 @@ use url::Url;
 
 use super::config::{Config, LockSource, Mode};
 use super::local_node::LocalNode;
-use crate::settings::{LEASE, SettingsError};
+use crate::settings::SettingsError;
 use crate::store::LockNodes;
+use crate::timing::DEFAULT_LEASE_TTL;
 
 /// The number of in-process nodes, if no URLs are set.
 const LOCAL_NODE_COUNT: usize = 5;
@@ -43,7 +44,7 @@ impl LeaseTimes {
     /// Keeps `max_ttl` at or above the default TTL, because other instances may still use the
     /// default. If an instance uses a longer TTL, the others learn of it from the lock nodes.
     fn new(ttl: Duration) -> Self {
-        let max_ttl = ttl.max(LEASE);
+        let max_ttl = ttl.max(DEFAULT_LEASE_TTL);
         Self { ttl, max_ttl }
     }
 
@@ -102,7 +103,7 @@ impl Locks {
             redlock,
             local: Vec::new(),
             urls: Vec::new(),
-            lease: LeaseTimes::new(LEASE),
+            lease: LeaseTimes::new(DEFAULT_LEASE_TTL),
         }
     }
 
@@ -204,16 +205,16 @@ fn scheme_ends_with(url: &str, suffix: &str) -> bool {
 }
 
 /// Returns the value by which instances compare their lists of lock nodes. Passwords are removed,
-/// because they may differ. The compared value includes a lease time. It is always [`LEASE`], so
-/// that instances with different values of `STOCK_LOCK_TTL` still match.
+/// because they may differ. The compared value includes a lease time. It is always
+/// [`DEFAULT_LEASE_TTL`], so that instances with different values of `STOCK_LOCK_TTL` still match.
 pub fn lock_nodes(urls: &[String]) -> LockNodes {
     if urls.is_empty() {
-        return LockNodes::new(["in-process"], LEASE);
+        return LockNodes::new(["in-process"], DEFAULT_LEASE_TTL);
     }
     LockNodes::new(
         urls.iter()
             .map(|url| strip_credentials(&strip_multi_host_credentials(url))),
-        LEASE,
+        DEFAULT_LEASE_TTL,
     )
 }
 
@@ -229,7 +230,10 @@ pub(super) fn lock_nodes_in_other_forms(urls: &[String]) -> [LockNodes; 3] {
         };
         lock_nodes(&Vec::from_iter(urls.iter().map(respell)))
     };
-    let with_passwords = LockNodes::new(urls.iter().map(|url| strip_credentials(url)), LEASE);
+    let with_passwords = LockNodes::new(
+        urls.iter().map(|url| strip_credentials(url)),
+        DEFAULT_LEASE_TTL,
+    );
     [respelled(" ", "%20"), respelled("%20", " "), with_passwords]
 }
 

@@ -63,7 +63,7 @@ impl<'a, Action> Call<'a, Action> {
     pub(super) fn checked_options(&self) -> Result<CallOptions, Error> {
         let request_id = self.request_id.as_deref().map(RequestId::new).transpose()?;
         Ok(CallOptions {
-            request_id: request_id.unwrap_or_else(RequestId::make),
+            request_id: request_id.unwrap_or_else(RequestId::generate),
             reason: self.reason.as_deref().map(Reason::new).transpose()?,
             reference: self.reference.as_deref().map(Reference::new).transpose()?,
         })

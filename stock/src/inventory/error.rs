@@ -119,7 +119,7 @@ impl Error {
     pub fn key(&self) -> Option<StockKey> {
         match self.kind() {
             ErrorKind::Repository(RepositoryError::Rejected(
-                Rejection::Refused { key, .. }
+                Rejection::NotAllowed { key, .. }
                 | Rejection::NotFound { key }
                 | Rejection::Resident { key },
             )) => Some(*key),
@@ -141,8 +141,9 @@ impl Error {
     #[must_use]
     pub fn available(&self) -> Option<u64> {
         match self.kind() {
-            ErrorKind::Repository(RepositoryError::Rejected(Rejection::Refused {
-                reason, ..
+            ErrorKind::Repository(RepositoryError::Rejected(Rejection::NotAllowed {
+                reason,
+                ..
             })) => reason.available(),
             _ => None,
         }
@@ -159,7 +160,7 @@ impl Error {
             return None;
         };
         match rejection {
-            Rejection::Refused { reason, .. } => reason.order_id(),
+            Rejection::NotAllowed { reason, .. } => reason.order_id(),
             Rejection::NothingHeld { order_id, .. } => Some(order_id),
             _ => None,
         }

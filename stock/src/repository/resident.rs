@@ -88,7 +88,7 @@ pub struct ResidentConfig {
     pub lag: Duration,
     /// How long a request is tried again while Redis does not respond or a record is being loaded.
     /// The default is ten seconds.
-    pub patience: Duration,
+    pub retry_timeout: Duration,
 }
 
 impl ResidentConfig {
@@ -96,13 +96,13 @@ impl ResidentConfig {
     /// [`RedisAddress`](crate::redis_address::RedisAddress) or a URL.
     #[must_use]
     pub fn new(redis: impl IntoConnectionInfo) -> Self {
-        let (lag, patience) = (Duration::ZERO, Duration::from_secs(10));
+        let (lag, retry_timeout) = (Duration::ZERO, Duration::from_secs(10));
         Self {
             redis: redis.into_connection_info(),
             database: None,
             backlog: 1_000_000,
             lag,
-            patience,
+            retry_timeout,
         }
     }
 }
@@ -161,7 +161,7 @@ impl Resident {
             residences: ResidenceCache::new(),
             sync,
             tasks,
-            retry_timeout: config.patience,
+            retry_timeout: config.retry_timeout,
         })
     }
 
@@ -174,7 +174,7 @@ impl Resident {
     /// # Cancel safety
     ///
     /// Cancel-safe: the orders are written all the same.
-    pub async fn settle(&self, within: Duration) -> Result<(), RepositoryError> {
+    pub async fn wait_for_write_back(&self, within: Duration) -> Result<(), RepositoryError> {
         self.sync.wait_until_written(&[], within).await
     }
 
@@ -183,14 +183,14 @@ impl Resident {
     ///
     /// # Errors
     ///
-    /// Fails like [`settle`](Self::settle). Another instance writes what is left, or this one when
-    /// it starts again.
+    /// Fails like [`wait_for_write_back`](Self::wait_for_write_back). Another instance writes what
+    /// is left, or this one when it starts again.
     ///
     /// # Cancel safety
     ///
     /// Cancel-safe: the sync task either keeps running or ends soon after.
     pub async fn close(&self, within: Duration) -> Result<(), RepositoryError> {
-        let settled = self.settle(within).await;
+        let settled = self.wait_for_write_back(within).await;
         self.sync.stop();
         self.tasks.close();
         self.tasks.wait().await;
@@ -223,7 +223,7 @@ impl Resident {
         id: &RequestId,
     ) -> Result<(), RepositoryError> {
         match self.redis.read_id_usage(id).await? {
-            RequestIdUsage::Waiting => self.settle(self.retry_timeout).await,
+            RequestIdUsage::Waiting => self.wait_for_write_back(self.retry_timeout).await,
             RequestIdUsage::Claimed | RequestIdUsage::Idle { .. } => Ok(()),
         }
     }

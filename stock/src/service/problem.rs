@@ -308,7 +308,7 @@ impl From<RepositoryError> for Problem {
         };
         match error {
             RepositoryError::Rejected(
-                Rejection::Refused { key, .. } | Rejection::NotFound { key },
+                Rejection::NotAllowed { key, .. } | Rejection::NotFound { key },
             ) => problem.with_record(key),
             RepositoryError::OutcomeUnknown { request_id, .. }
             | RepositoryError::ResidentUnknown { request_id, .. } => {
@@ -358,7 +358,7 @@ fn elide_middle(text: &str, most: usize) -> Cow<'_, str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::hold::{Held, Refusal};
+    use crate::domain::hold::{Held, RejectionReason};
     use crate::domain::levels::LevelsError;
     use crate::domain::operation::Operation;
     use crate::domain::request::OrderId;
@@ -374,7 +374,7 @@ mod tests {
             locked: 2,
             reserved: 0,
         };
-        let refusals: [(Refusal, &str); 4] = [
+        let reasons: [(RejectionReason, &str); 4] = [
             (
                 LevelsError::Overflow {
                     stock: 1,
@@ -384,13 +384,13 @@ mod tests {
                 "overflow",
             ),
             (
-                Refusal::HoldNotFound {
+                RejectionReason::HoldNotFound {
                     order_id: order_id.clone(),
                 },
                 "hold_not_found",
             ),
             (
-                Refusal::HoldExceeded {
+                RejectionReason::HoldExceeded {
                     order_id: order_id.clone(),
                     held,
                     operation: Operation::Deduct,
@@ -398,10 +398,10 @@ mod tests {
                 },
                 "hold_exceeded",
             ),
-            (Refusal::HoldExpired { order_id }, "hold_expired"),
+            (RejectionReason::HoldExpired { order_id }, "hold_expired"),
         ];
-        for (refusal, code) in refusals {
-            let problem = Problem::from(RepositoryError::from(Rejection::refused(key, refusal)));
+        for (reason, code) in reasons {
+            let problem = Problem::from(RepositoryError::from(Rejection::not_allowed(key, reason)));
             assert_eq!(
                 (parts(&problem), problem.body.variant_id),
                 ((409, code), Some(1))

@@ -57,7 +57,7 @@ fn is_empty_or_container_link(name: &OsStr, value: &OsStr) -> bool {
 
 /// A setting and its current value, for display.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Shown {
+pub(crate) struct SettingValue {
     /// The name of its variable.
     pub variable: String,
     /// The name of its flag.
@@ -69,7 +69,7 @@ pub(crate) struct Shown {
 }
 
 /// Returns every setting of a parsed command line, ready for display.
-pub(crate) fn shown(matches: &ArgMatches) -> Vec<Shown> {
+pub(crate) fn setting_values(matches: &ArgMatches) -> Vec<SettingValue> {
     let command = with_env_vars_as_value_names(ServiceSettings::augment_args(Command::new("")));
     let settings = command
         .get_arguments()
@@ -99,7 +99,7 @@ pub(crate) fn shown(matches: &ArgMatches) -> Vec<Shown> {
                 "redlock_nodes" => mask_urls(&value),
                 _ => value,
             });
-            Shown {
+            SettingValue {
                 variable: variable.unwrap_or_default(),
                 flag: format!("--{flag}"),
                 value,
@@ -107,14 +107,14 @@ pub(crate) fn shown(matches: &ArgMatches) -> Vec<Shown> {
             }
         });
     let mut settings: Vec<_> = settings.collect();
-    for shown in &mut settings {
-        match shown.variable.as_str() {
-            "DATABASE_URL" if shown.value.is_none() => {
-                shown.value = Some(DEFAULT_DATABASE.to_owned());
+    for setting in &mut settings {
+        match setting.variable.as_str() {
+            "DATABASE_URL" if setting.value.is_none() => {
+                setting.value = Some(DEFAULT_DATABASE.to_owned());
             }
             "STOCK_MIGRATE" if matches.get_flag("no_migrate") => {
-                shown.value = Some("off".into());
-                shown.source = "flag";
+                setting.value = Some("off".into());
+                setting.source = "flag";
             }
             _ => {}
         }

@@ -7,7 +7,8 @@ use url::Host;
 
 use super::tokens::{Scope, Token, Tokens, entry_error};
 use super::values::seconds_parser;
-use super::{LEASE, SHORTEST_TOKEN, Settings, SettingsError};
+use super::{MIN_TOKEN_LENGTH, Settings, SettingsError};
+use crate::timing::DEFAULT_LEASE_TTL;
 
 /// All settings of `stock serve`.
 ///
@@ -46,7 +47,7 @@ impl ServiceSettings {
             base,
             tokens,
             advertise: None,
-            lock_ttl: LEASE,
+            lock_ttl: DEFAULT_LEASE_TTL,
         }
     }
 
@@ -80,9 +81,9 @@ impl ServiceSettings {
         }
         for (number, token) in (1..).zip(listed) {
             let length = token.secret.reveal().len();
-            if length < SHORTEST_TOKEN {
+            if length < MIN_TOKEN_LENGTH {
                 let reason = format!(
-                    "has a token of {length} characters, but needs at least {SHORTEST_TOKEN}, \
+                    "has a token of {length} characters, but needs at least {MIN_TOKEN_LENGTH}, \
                      because other machines can connect"
                 );
                 return Err(entry_error(number, &reason));

@@ -204,7 +204,7 @@ fn secrets_never_appear_in_settings_errors_debug_output_or_config_listing() {
                 .unwrap_or(variable)
                 .to_lowercase()
                 .replace('_', "-");
-            let shown = shown(
+            let shown = setting_values(
                 &command
                     .clone()
                     .get_matches_from([format!("--{flag}={value}")]),
@@ -216,7 +216,7 @@ fn secrets_never_appear_in_settings_errors_debug_output_or_config_listing() {
                     .any(|part| said.contains(part)),
                 "{value}: {said}"
             );
-            let is_set = |shown: &Shown| {
+            let is_set = |shown: &SettingValue| {
                 shown.variable == variable && shown.source == "flag" && shown.value.is_some()
             };
             assert!(shown.iter().any(is_set), "{shown:?}");

@@ -124,7 +124,7 @@ fn creation_entry(record: &StockRecord) -> LogEntry {
     LogEntry {
         stock_id: record.id,
         key: record.key,
-        request_id: RequestId::make(),
+        request_id: RequestId::generate(),
         position: 0,
         order_id: None,
         expires_in: None,

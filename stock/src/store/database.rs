@@ -60,31 +60,31 @@ pub(super) struct SharedQueries {
 
 /// The settings of a database connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Access {
+pub struct StoreOptions {
     /// The longest lease that any instance takes; 10 seconds by default. If a process is stopped,
     /// the server ends its transaction and unlocks its rows a second after that at the latest.
     pub lease: Duration,
     /// How writers are ordered. The default is row locks.
-    pub writers: Writers,
+    pub locking: Locking,
     /// The maximum number of connections to a server; 32 by default.
     pub connections: u32,
 }
 
 /// How writers are ordered. This decides how long they wait for a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Writers {
+pub enum Locking {
     /// Writers use only row locks, so many of them may queue for a row.
-    Queue,
+    RowLocks,
     /// Writers hold leases. If a row is locked anyway, its writer either has no lease or has lost
     /// it. Other writers wait only briefly for that row, because they have other rows to write.
-    HoldLeases,
+    Leases,
 }
 
-impl Default for Access {
+impl Default for StoreOptions {
     fn default() -> Self {
         Self {
             lease: crate::timing::DEFAULT_LEASE_TTL,
-            writers: Writers::Queue,
+            locking: Locking::RowLocks,
             connections: 32,
         }
     }
@@ -93,13 +93,16 @@ impl Default for Access {
 /// Opens a database. A missing SQLite file is created, but its tables are not: see
 /// [`Store::migrate`].
 pub async fn open(url: &DatabaseUrl) -> Result<Arc<Store>, StoreError> {
-    open_with(url, Access::default()).await
+    open_with(url, StoreOptions::default()).await
 }
 
 /// Like [`open`], with other settings.
-pub async fn open_with(url: &DatabaseUrl, access: Access) -> Result<Arc<Store>, StoreError> {
+pub async fn open_with(
+    url: &DatabaseUrl,
+    store_options: StoreOptions,
+) -> Result<Arc<Store>, StoreError> {
     let data_loss = DataLossSignal::default();
-    let pools = Pool::open(url, access, &data_loss).await?;
+    let pools = Pool::open(url, store_options, &data_loss).await?;
     Ok(store_with_pools(url, pools, data_loss))
 }
 
@@ -164,7 +167,7 @@ pub struct DatabaseLock(pub(super) Option<MySqlConnection>);
 
 impl DatabaseLock {
     /// Releases the lock.
-    pub async fn end(self) {
+    pub async fn release(self) {
         if let Some(connection) = self.0
             && let Err(error) = connection.close().await
         {

@@ -190,9 +190,8 @@ pub(super) fn select_by_customers<'a>(
 pub(super) fn parse_hold_row(row: &Row) -> Result<HoldRow, StoreError> {
     let hold = parse_hold(row)?;
     let is_counted = row.unsigned("is_counted")? != 0;
-    // The column `ordered` is the total of all units that were locked for this hold. Older versions
-    // of this program lock units without raising it, so report at least the units that are held
-    // now.
+    // The column `ordered` is the total of all units that were locked for this hold. In holds that
+    // version 0.1.0 has written, it can be too low, so report at least the units that are held now.
     let held = hold.held.locked + hold.held.reserved;
     Ok(HoldRow {
         hold,

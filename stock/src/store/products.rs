@@ -91,7 +91,7 @@ fn regroup_entry(record: &StockRecord, reason: &Reason) -> LogEntry {
     LogEntry {
         stock_id: record.id,
         key: record.key,
-        request_id: RequestId::make(),
+        request_id: RequestId::generate(),
         position: 0,
         order_id: None,
         expires_in: None,

@@ -205,7 +205,7 @@ async fn find_last_entry_ids_of_requests(
         Statement::new(&SELECT_LAST_ENTRY_IDS_OF_REQUESTS, []).bind_rows_as_json(requests);
     let mut last_ids = HashMap::new();
     for row in session.fetch_all(statement).await? {
-        // The entries are gone if an older version has pruned them in the meantime.
+        // The entries are gone if someone else has deleted them in the meantime.
         let last_id = row.optional_unsigned("last_id")?.unwrap_or_default();
         last_ids.insert(row.unsigned("first_id")?, last_id);
     }

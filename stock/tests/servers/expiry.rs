@@ -28,7 +28,7 @@ async fn only_one_instance_at_a_time_runs_the_hold_expiry() {
         let turn = other.expiry_lock().await.unwrap().expect("it is free");
         assert_eq!(expiry.pass().await.unwrap(), None);
         if ends {
-            turn.end().await;
+            turn.release().await;
         } else {
             drop(turn);
         }
@@ -69,7 +69,7 @@ async fn two_services_take_turns(backend: &Backend, settings: &[(&str, &str)]) {
         40,
         "an instance has unlocked them out of turn"
     );
-    turn.end().await;
+    turn.release().await;
     eventually(async || backend.row_lock().get(key).await.unwrap().levels.locked() == 0).await;
     let ended = async || {
         let figure = "stock_swept_holds_total{outcome=\"expired\"}";

@@ -22,7 +22,7 @@ async fn without_redis_records_are_cached_briefly_in_the_process() {
     let first = Instance::new(
         &backend,
         &Settings {
-            blind: PATIENCE,
+            ttl_without_redis: PATIENCE,
             ..Settings::default()
         },
     );
@@ -61,7 +61,7 @@ async fn a_created_record_is_found_while_an_older_read_is_under_way() {
 async fn a_rejected_order_updates_the_cache_with_the_records_that_it_read() {
     let backend = Backend::sqlite().await;
     let settings = Settings {
-        blind: Duration::from_secs(3_600),
+        ttl_without_redis: Duration::from_secs(3_600),
         ..Settings::default()
     };
     let cached = Cached::new(backend.row_lock(), &settings);

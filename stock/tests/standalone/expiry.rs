@@ -95,7 +95,7 @@ async fn a_stale_list_of_expired_holds_unlocks_no_hold_that_has_changed_since() 
 async fn an_instance_prunes_old_log_entries_in_the_background() {
     let backend = Backend::sqlite().await;
     let key = records::make(backend.row_lock().as_ref(), 10).await;
-    let id = RequestId::make();
+    let id = RequestId::generate();
     backend
         .row_lock()
         .apply(Request::one(lock(key, 1)).id(id.clone()))

@@ -11,8 +11,8 @@ use sqlx::sqlite::{SqliteConnection, SqliteRow};
 use sqlx::{AssertSqlSafe, Connection, Row};
 use stock::domain::operation::StockKey;
 use stock::internals::repository::{Engine, StockRepository};
-use stock::internals::settings::LEASE;
-use stock::internals::store::{self, Access, DatabaseUrl, Store, StoreError, Writers};
+use stock::internals::settings::DEFAULT_LEASE_TTL;
+use stock::internals::store::{self, DatabaseUrl, Locking, Store, StoreError, StoreOptions};
 use tempfile::TempDir;
 use testkit::SqlDatabase;
 
@@ -108,21 +108,21 @@ pub(crate) async fn migrated(url: &str) -> Arc<Store> {
 pub(crate) async fn leased(url: &str) -> Arc<Store> {
     leased_with(
         url,
-        Access {
-            lease: LEASE,
-            ..Access::default()
+        StoreOptions {
+            lease: DEFAULT_LEASE_TTL,
+            ..StoreOptions::default()
         },
     )
     .await
 }
 
 /// Like [`leased`], with another lease time or number of connections.
-pub(crate) async fn leased_with(url: &str, access: Access) -> Arc<Store> {
+pub(crate) async fn leased_with(url: &str, store_options: StoreOptions) -> Arc<Store> {
     store::open_with(
         &url.parse().unwrap(),
-        Access {
-            writers: Writers::HoldLeases,
-            ..access
+        StoreOptions {
+            locking: Locking::Leases,
+            ..store_options
         },
     )
     .await

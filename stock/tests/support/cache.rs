@@ -83,7 +83,7 @@ pub(crate) fn settings(redis: &RedisServer) -> Settings {
     // The timeout is long, because the machine may be busy. Tests of the timeout set their own.
     Settings {
         redis: Some(place),
-        patience: Duration::from_secs(2),
+        read_timeout: Duration::from_secs(2),
         ..Settings::default()
     }
 }
@@ -151,10 +151,10 @@ impl Instance {
     /// instances, they are not.
     pub(crate) async fn until_subscribed(&self) {
         let key = make(&self.cached, 1).await;
-        let blind = Settings::default().blind;
+        let ttl_without_redis = Settings::default().ttl_without_redis;
         eventually(|| async {
             self.cached.read(key).await.unwrap();
-            tokio::time::sleep(blind + Duration::from_millis(50)).await;
+            tokio::time::sleep(ttl_without_redis + Duration::from_millis(50)).await;
             self.read(key).await.level == Level::Local
         })
         .await;

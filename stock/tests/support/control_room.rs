@@ -59,7 +59,7 @@ impl Running {
         let answer = http_client()
             .request(method, self.url(path))
             .json(&body)
-            .header("idempotency-key", RequestId::make().as_str())
+            .header("idempotency-key", RequestId::generate().as_str())
             .send()
             .await
             .unwrap();

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime};
 use stock::domain::operation::{Operation, Quantity, StockKey};
 use stock::domain::request::{Change, RequestId};
 use stock::internals::domain::{Changeset, RowWrite};
-use stock::internals::store::{self, Access, Transaction};
+use stock::internals::store::{self, StoreOptions, Transaction};
 use stock::inventory::RepositoryKind;
 
 use crate::support::backends::Backend;
@@ -104,9 +104,9 @@ impl Followed {
     /// A transaction that has made this many changes of record 1, and is not committed yet.
     pub(crate) async fn uncommitted_changes(&self, changes: u32) -> Transaction {
         // With so long a lease, the server does not end the silent session.
-        let patient = Access {
+        let patient = StoreOptions {
             lease: Duration::from_secs(600),
-            ..Access::default()
+            ..StoreOptions::default()
         };
         let url = self.backend.url.parse().unwrap();
         let store = store::open_with(&url, patient).await.unwrap();
@@ -121,7 +121,7 @@ pub(crate) async fn write_changes(transaction: &mut Transaction, changes: u32) {
     let key = StockKey::new(1, 0).unwrap();
     let read = transaction.lock_rows(&[key]).await.unwrap().remove(0);
     let change = Change::new(key, Operation::Add, Quantity::new(1).unwrap());
-    let (request, mut row, mut changeset) = (RequestId::make(), read, Changeset::default());
+    let (request, mut row, mut changeset) = (RequestId::generate(), read, Changeset::default());
     for position in 0..changes {
         let changed = row.change(&change, None, None, (&request, position));
         let changed = changed.unwrap();

@@ -60,7 +60,7 @@ pub(crate) fn basket(keys: &[StockKey]) -> Request {
     let changes = keys
         .iter()
         .map(|key| Change::new(*key, Operation::Lock, quantity(1)));
-    Request::batch(changes.collect()).id(RequestId::make())
+    Request::batch(changes.collect()).id(RequestId::generate())
 }
 
 /// Creates several records, each with this many units.

@@ -11,7 +11,7 @@ use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request, RequestId};
 use stock::internals::repository::ResidentConfig;
 use stock::internals::repository::{Resident, StockRepository};
-use stock::internals::store::Access;
+use stock::internals::store::StoreOptions;
 use testkit::{Child, PATIENCE};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio_util::task::AbortOnDropHandle;
@@ -44,9 +44,9 @@ impl Place {
     pub(crate) async fn open(&self) -> Resident {
         let store = leased_with(
             &self.database,
-            Access {
+            StoreOptions {
                 lease: TTL,
-                ..Access::default()
+                ..StoreOptions::default()
             },
         )
         .await;
@@ -161,7 +161,7 @@ async fn process() {
 
 async fn buy(resident: Arc<Resident>, key: StockKey, is_over: Arc<AtomicBool>) {
     while !is_over.load(Ordering::SeqCst) {
-        let id = RequestId::make();
+        let id = RequestId::generate();
         let request =
             Request::one(Change::new(key, Operation::Lock, records::quantity(1))).id(id.clone());
         // The database ends the connections of a paused process, so some requests must be repeated.

@@ -222,7 +222,7 @@ impl Client {
         let request = self.ask(Method::POST, path).json(&body);
         let request = match body.get("request_id") {
             Some(_) => request,
-            None => request.header("idempotency-key", RequestId::make().as_str()),
+            None => request.header("idempotency-key", RequestId::generate().as_str()),
         };
         Answer::of(request.send().await.unwrap()).await
     }

@@ -21,7 +21,7 @@ impl Settled {
         request: Request,
     ) -> Result<Answer, RepositoryError> {
         let Answer { replayed, .. } = self.0.apply(request.clone()).await?;
-        self.0.settle(Duration::from_secs(30)).await?;
+        self.0.wait_for_write_back(Duration::from_secs(30)).await?;
         let logged = self.0.apply(request).await?;
         assert!(logged.replayed, "it was answered before");
         Ok(Answer { replayed, ..logged })

@@ -11,7 +11,7 @@ use redlock::{Redlock, RestartGuard};
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request};
 use stock::internals::repository::{Engine, StockRepository};
-use stock::internals::store::{self, Access};
+use stock::internals::store::{self, StoreOptions};
 use testkit::{Child, PATIENCE, RedisServer};
 use tokio::io::{AsyncBufReadExt, BufReader};
 
@@ -54,9 +54,9 @@ pub(crate) fn urls(nodes: &[RedisServer]) -> String {
 pub(crate) async fn repository(database: &str, nodes: &str) -> Engine {
     let store = leased_with(
         database,
-        Access {
+        StoreOptions {
             lease: TTL,
-            ..Access::default()
+            ..StoreOptions::default()
         },
     )
     .await;

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::json;
-use stock::internals::settings::LEASE;
+use stock::internals::settings::DEFAULT_LEASE_TTL;
 use testkit::{RedisServer, eventually};
 
 use crate::support::own_process::own_process;
@@ -179,7 +179,7 @@ fn the_kubernetes_manifest_makes_only_tmp_writable_for_an_instance() {
 /// nothing.
 async fn assert_only_monitors(token: &str, tokens: &str) {
     assert!(
-        token.len() >= stock::internals::settings::SHORTEST_TOKEN,
+        token.len() >= stock::internals::settings::MIN_TOKEN_LENGTH,
         "{token}"
     );
     let service = Service::start(&[("STOCK_TOKENS", tokens)]).await;
@@ -225,7 +225,10 @@ async fn a_kubernetes_lock_node_admits_only_instances_and_grants_locks_once_read
     let node = node.start().await.unwrap();
     let lock = async |url: &str| {
         let redlock = redlock::Redlock::builder().nodes([url]);
-        let redlock = redlock.ttl(LEASE).max_ttl(LEASE).node_timeout(LEASE / 2);
+        let redlock = redlock
+            .ttl(DEFAULT_LEASE_TTL)
+            .max_ttl(DEFAULT_LEASE_TTL)
+            .node_timeout(DEFAULT_LEASE_TTL / 2);
         let redlock = redlock.build().unwrap();
         redlock.try_lock("probe").await.map(drop)
     };

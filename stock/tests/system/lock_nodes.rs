@@ -1,6 +1,6 @@
 //! Sentinels and a cluster as the only lock node, with the default restart guard.
 
-use stock::internals::settings::LEASE;
+use stock::internals::settings::DEFAULT_LEASE_TTL;
 use stock::internals::store::LockNodes;
 use testkit::{Port, RedisCluster, RedisServer, SentinelGroup, SqlDatabase, eventually};
 
@@ -113,7 +113,7 @@ async fn an_instance_accepts_the_sentinel_lock_nodes_stored_by_an_earlier_releas
     ] {
         let backend = Backend::sqlite().await;
         let stored = format!("redis+sentinel://{stored_login}{hosts}/{stored_service}");
-        let stored = LockNodes::new([stored], LEASE);
+        let stored = LockNodes::new([stored], DEFAULT_LEASE_TTL);
         backend.store.agree_on_lock_nodes(&stored).await.unwrap();
         let url = format!("redis+sentinel://:hush@{hosts}/{service}");
         let settings = [("DATABASE_URL", &*backend.url), ("REDLOCK_NODES", &*url)];

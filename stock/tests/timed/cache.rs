@@ -19,8 +19,8 @@ async fn a_hung_cache_redis_delays_reads_and_writes_only_briefly() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
     let settings = Settings {
-        blind: Duration::ZERO,
-        patience: Duration::from_millis(50),
+        ttl_without_redis: Duration::ZERO,
+        read_timeout: Duration::from_millis(50),
         ..settings(&redis)
     };
     let instance = Instance::new(&backend, &settings);

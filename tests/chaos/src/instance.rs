@@ -15,7 +15,7 @@ use stock::domain::operation::StockKey;
 use stock::domain::unit_of_work;
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::{Engine, StockRepository};
-use stock::internals::store::{self, Access, Writers};
+use stock::internals::store::{self, Locking, StoreOptions};
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 pub(crate) use self::orders::{
@@ -75,16 +75,16 @@ pub async fn serve() -> anyhow::Result<()> {
 
 async fn open(orders: &Orders) -> anyhow::Result<Repository> {
     let ttl = Duration::from_millis(orders.ttl_ms);
-    let writers = match orders.kind {
-        Kind::Redlock => Writers::HoldLeases,
-        Kind::RowLock => Writers::Queue,
+    let locking = match orders.kind {
+        Kind::Redlock => Locking::Leases,
+        Kind::RowLock => Locking::RowLocks,
     };
-    let access = Access {
+    let store_options = StoreOptions {
         lease: ttl,
-        writers,
-        ..Access::default()
+        locking,
+        ..StoreOptions::default()
     };
-    let store = store::open_with(&orders.database.parse()?, access).await?;
+    let store = store::open_with(&orders.database.parse()?, store_options).await?;
     if orders.kind == Kind::RowLock {
         return Ok(Repository::RowLock(Engine::row_lock(store)));
     }

@@ -1,7 +1,7 @@
 //! The `redlock` command, which provides locks for shells and cron, and shows the state of the
 //! nodes.
 //!
-//! It is built on the library's public API, and adds options, exit statuses, and the handling of a
+//! It is built on the library, and adds options, exit statuses, and the handling of a
 //! child process and its signals.
 
 #[cfg(not(unix))]

@@ -127,7 +127,7 @@ fn info_json(info: &NodeInfo) -> Value {
     json!({
         "run_id": info.run_id,
         "version": info.version,
-        "role": if info.role == Role::Master { "master" } else { "replica" },
+        "role": if info.role == Role::Primary { "master" } else { "replica" },
         "cluster": info.cluster,
         "uptime_seconds": info.uptime_seconds,
         "append_only": info.append_only,

@@ -67,8 +67,7 @@ pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, FatalError>
 fn build_manager(options: &Run, output: Output) -> Result<Redlock, FatalError> {
     let urls = NodeUrls::read(&options.nodes)?;
     let redlock = urls.build_manager(&options.nodes, |builder| {
-        // Keep token counters for a long time. A job uses few names, so that costs little, and
-        // other hosts may run an earlier version.
+        // Keep token counters for a long time. A job uses few names, so that takes little memory.
         let remember = options
             .nodes
             .remember_tokens

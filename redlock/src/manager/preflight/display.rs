@@ -68,7 +68,7 @@ impl fmt::Display for NodePreflight {
                     f,
                     "{}: {}",
                     self.node,
-                    if info.role == Role::Master {
+                    if info.role == Role::Primary {
                         "master"
                     } else {
                         "replica"

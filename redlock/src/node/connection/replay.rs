@@ -62,9 +62,8 @@ impl Replay {
     pub(super) fn count_reload(&mut self) -> Result<(), NodeError> {
         self.reloads += 1;
         if self.reloads > MAX_CONSECUTIVE_RELOADS {
-            // NOTE: do not get around this by loading the script on every server behind a proxy.
-            // The missing script is all that stops older clients there, which share calls. Do not
-            // retry with `EVAL` either, because a release in flight could overtake its acquire.
+            // NOTE: do not get around this with `EVAL`, because a release in flight could overtake
+            // its acquire.
             return Err(script_lost_error());
         }
         Ok(())

@@ -79,7 +79,7 @@ impl Dialer {
     /// The length of the manager's restart guard. `None` if it is off.
     #[cfg(feature = "sentinel")]
     pub(super) fn restart_guard(&self) -> Option<Duration> {
-        self.peers.lock().as_ref()?.quarantine()
+        self.peers.lock().as_ref()?.restart_guard_period()
     }
 
     #[cfg(feature = "sentinel")]

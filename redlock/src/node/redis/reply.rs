@@ -192,7 +192,7 @@ pub(super) fn decode_info_unless_forbidden(value: &Value) -> Result<Option<NodeI
         role: if is_replica {
             Role::Replica
         } else {
-            Role::Master
+            Role::Primary
         },
         cluster: field("cluster_enabled") == Some("1"),
         uptime_seconds: field("uptime_in_seconds").and_then(|seconds| seconds.parse().ok()),

@@ -201,7 +201,6 @@ async fn preflight_names_sharding_if_a_distant_twemproxy_has_servers_without_the
     }
 }
 
-/// The missing script also stops the clients of older releases, which are unsafe there.
 #[tokio::test]
 async fn errors_name_sharding_if_servers_behind_twemproxy_lack_the_script_and_none_gets_it() {
     let servers = RedisServer::fleet(3).await.unwrap();

@@ -58,7 +58,7 @@ async fn check(database: &Database, words: &str) -> anyhow::Result<Finished> {
 async fn buy(address: SocketAddr, variant: u64, is_over: &AtomicBool) -> anyhow::Result<()> {
     let mut connection = Connection::open(address).await?;
     while !is_over.load(SeqCst) {
-        let id = RequestId::make();
+        let id = RequestId::generate();
         let body =
             format!(r#"{{"request_id":"{id}","lines":[{{"variant_id":{variant},"quantity":1}}]}}"#);
         let request = post(&format!("orders/{id}/lock"), &body);

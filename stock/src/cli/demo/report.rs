@@ -206,7 +206,7 @@ pub(super) fn per_second(count: u64, time: Duration) -> u64 {
 /// Reads the record and its log from the database.
 async fn read_audit(item: &Item, instance: &Instance) -> anyhow::Result<Audit> {
     if let Some(resident) = instance.resident() {
-        resident.settle(WRITE_BACK_TIMEOUT).await?;
+        resident.wait_for_write_back(WRITE_BACK_TIMEOUT).await?;
     }
     let audit = store::audit(instance.store().as_ref(), item.key).await?;
     audit.ok_or_else(|| anyhow::anyhow!("the item's record no longer exists"))

@@ -95,7 +95,7 @@ async fn open_service(
     // Only the demo's other instances connect to it, and they need no token.
     let settings = Settings {
         bind: ([127, 0, 0, 1], 0).into(),
-        api_token: Some(RequestId::make().to_string().into()),
+        api_token: Some(RequestId::generate().to_string().into()),
         hosts: Vec::new(),
         tls_cert: None,
         tls_key: None,

@@ -37,7 +37,7 @@ impl RequestId {
 
     /// Makes a new id. Consecutive ids are similar, which is good for database indexes.
     #[must_use]
-    pub fn make() -> Self {
+    pub fn generate() -> Self {
         let since = SystemTime::now()
             .duration_since(UNIX_EPOCH)
             .unwrap_or_default();

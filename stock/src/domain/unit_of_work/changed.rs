@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::domain::hold::{self, Hold, Refusal};
+use crate::domain::hold::{self, Hold, RejectionReason};
 use crate::domain::levels::LevelsError;
 use crate::domain::log::LogEntry;
 use crate::domain::note::Note;
@@ -15,16 +15,16 @@ impl StockRow {
     ///
     /// # Errors
     ///
-    /// Returns a [`Refusal`] if the levels or the holds do not allow the change.
+    /// Returns a [`RejectionReason`] if the levels or the holds do not allow the change.
     pub fn change(
         &self,
         change: &Change,
         hold: Option<&Hold>,
         fence: Option<u64>,
         name: (&RequestId, u32),
-    ) -> Result<Changed, Refusal> {
+    ) -> Result<Changed, RejectionReason> {
         let change = &*self.removal_as_reset(change)?;
-        let keep_error = || Refusal::Kept {
+        let keep_error = || RejectionReason::Kept {
             available: self.record.levels.available(),
             quantity: change.quantity.get(),
             keep: change.units_to_keep_available(),
@@ -33,7 +33,7 @@ impl StockRow {
             // The request has set `keep`, a number of units that must stay available after it.
             // Report the shortage with that number, because a plain "insufficient stock" would
             // suggest that the caller can have all available units.
-            Err(Refusal::Levels(LevelsError::InsufficientStock { .. }))
+            Err(RejectionReason::Levels(LevelsError::InsufficientStock { .. }))
                 if change.units_to_keep_available() > 0 =>
             {
                 return Err(keep_error());
@@ -75,7 +75,7 @@ impl StockRow {
 
     /// Converts a removal into the equivalent reset, which is what the log records. Other changes
     /// stay as they are.
-    fn removal_as_reset<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, Refusal> {
+    fn removal_as_reset<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, RejectionReason> {
         if change.intent != Intent::Remove {
             return Ok(Cow::Borrowed(change));
         }

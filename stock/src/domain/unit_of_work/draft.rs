@@ -7,7 +7,7 @@ use super::changed::Changed;
 use super::rejection::Rejection;
 use super::state::{HoldKey, State, TrackedHold};
 use crate::domain::customer::CustomerRow;
-use crate::domain::hold::Refusal;
+use crate::domain::hold::RejectionReason;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::LogEntry;
 use crate::domain::operation::{Id, StockKey};
@@ -102,7 +102,7 @@ impl<'a> Draft<'a> {
         let position = u32::try_from(self.edits.applied.len()).unwrap_or(u32::MAX);
         let name = (&self.request.request_id, position);
         row.change(change, hold.map(|row| &row.hold), tracked.fence, name)
-            .map_err(|reason| Rejection::refused(key, reason))
+            .map_err(|reason| Rejection::not_allowed(key, reason))
     }
 
     /// Tries the warehouses in order, skipping those that have no such record or too few units.
@@ -118,7 +118,7 @@ impl<'a> Draft<'a> {
                 ..change.clone()
             };
             match self.compute_change(&here) {
-                Err(Rejection::Refused { .. }) => {}
+                Err(Rejection::NotAllowed { .. }) => {}
                 decided => return decided,
             }
             most = most.max(available.saturating_sub(change.units_to_keep_available()));
@@ -126,7 +126,9 @@ impl<'a> Draft<'a> {
         }
         let quantity = change.quantity.get();
         Err(match first {
-            Some(key) => Rejection::refused(key, Refusal::NoWarehouse { quantity, most }),
+            Some(key) => {
+                Rejection::not_allowed(key, RejectionReason::NoWarehouse { quantity, most })
+            }
             None => Rejection::NotFound { key: change.key },
         })
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::draft::{AppliedChange, Draft};
 use super::rejection::{Rejection, RejectionWithLine};
 use crate::domain::customer::{CustomerRow, LimitCheck};
-use crate::domain::hold::Refusal;
+use crate::domain::hold::RejectionReason;
 use crate::domain::operation::{Id, Operation};
 use crate::domain::request::{Customer, OrderId, OrderKind, WholeOrder};
 
@@ -127,12 +127,13 @@ impl Draft<'_> {
             if let Some(&limit) = limits.get(&product_id)
                 && *units > limit
             {
-                let reason = Refusal::LimitExceeded {
+                let reason = RejectionReason::LimitExceeded {
                     product_id,
                     limit,
                     units: *units,
                 };
-                rejection = Some(Rejection::refused(lock.record.key, reason).at_line(lock.line));
+                rejection =
+                    Some(Rejection::not_allowed(lock.record.key, reason).at_line(lock.line));
             }
             let line = self.request.changes.get(lock.line);
             let quantity = line.map_or(lock.entry.quantity, |line| line.quantity);

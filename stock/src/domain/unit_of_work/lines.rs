@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::draft::{Draft, Edits};
 use super::rejection::{Rejection, RejectionWithLine};
-use crate::domain::hold::{Held, HoldState, Refusal};
+use crate::domain::hold::{Held, HoldState, RejectionReason};
 use crate::domain::hold_row::{HoldRow, lost_units_per_hold};
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Operation, Quantity, StockKey};
@@ -155,7 +155,7 @@ impl Draft<'_> {
                 // can supply them all again. The order had held them in several warehouses, so it
                 // may be split again: ignore the rejection, and let the loop below take the units
                 // from each of those warehouses.
-                Err(Rejection::Refused { .. }) if is_spread => {}
+                Err(Rejection::NotAllowed { .. }) if is_spread => {}
                 Err(rejection) => return Err(rejection),
             }
         }
@@ -234,7 +234,7 @@ impl RequestLine<'_> {
 
     fn to_quantity(self, units: u64) -> Result<Quantity, Rejection> {
         let key = self.portion.first_key();
-        Quantity::new(units).map_err(|error| Rejection::refused(key, LevelsError::from(error)))
+        Quantity::new(units).map_err(|error| Rejection::not_allowed(key, LevelsError::from(error)))
     }
 
     /// Returns the rejection that explains why the variant's holds cannot supply this line's units.
@@ -246,18 +246,22 @@ impl RequestLine<'_> {
         let is_unknown = |holds: &[&HoldRow]| holds.iter().any(|row| row.totals.is_none());
         let has_lapsed = named.iter().any(|row| row.hold.lapsed);
         let is_unpaid = named.iter().all(|row| row.hold.state == HoldState::Expired);
-        let refusal = match operation {
-            Operation::Reserve if is_unknown(holds) => Refusal::LostUnknown { order_id },
-            _ if named.is_empty() => Refusal::HoldNotFound { order_id },
-            _ if self.is_return() && is_unknown(&named) => Refusal::ShippedUnknown { order_id },
-            _ if self.is_return() => Refusal::ReturnExceeded {
+        let reason = match operation {
+            Operation::Reserve if is_unknown(holds) => RejectionReason::LostUnknown { order_id },
+            _ if named.is_empty() => RejectionReason::HoldNotFound { order_id },
+            _ if self.is_return() && is_unknown(&named) => {
+                RejectionReason::ShippedUnknown { order_id }
+            }
+            _ if self.is_return() => RejectionReason::ReturnExceeded {
                 order_id,
                 returnable: named.iter().map(|row| row.returnable_units()).sum(),
                 quantity,
             },
-            Operation::Unlock if has_lapsed => Refusal::HoldExpired { order_id },
-            _ if is_unpaid && operation != Operation::Reserve => Refusal::HoldExpired { order_id },
-            _ => Refusal::HoldExceeded {
+            Operation::Unlock if has_lapsed => RejectionReason::HoldExpired { order_id },
+            _ if is_unpaid && operation != Operation::Reserve => {
+                RejectionReason::HoldExpired { order_id }
+            }
+            _ => RejectionReason::HoldExceeded {
                 order_id,
                 held: Held {
                     locked: named.iter().map(|row| row.hold.held.locked).sum(),
@@ -268,7 +272,7 @@ impl RequestLine<'_> {
             },
         };
         let key = named.first().map(|row| row.hold.key);
-        Rejection::refused(key.unwrap_or_else(|| self.portion.first_key()), refusal)
+        Rejection::not_allowed(key.unwrap_or_else(|| self.portion.first_key()), reason)
     }
 }
 
@@ -278,7 +282,7 @@ fn follows_line_with_more_warehouses(
     rejected: &RejectionWithLine,
     lines: &[RequestLine<'_>],
 ) -> bool {
-    let (Rejection::Refused { .. }, Some(index)) = (&rejected.rejection, rejected.line) else {
+    let (Rejection::NotAllowed { .. }, Some(index)) = (&rejected.rejection, rejected.line) else {
         return false;
     };
     let line = lines[index];

@@ -1,7 +1,7 @@
 //! Why a request was not applied.
 
 use crate::domain::code::Code;
-use crate::domain::hold::Refusal;
+use crate::domain::hold::RejectionReason;
 use crate::domain::operation::StockKey;
 use crate::domain::request::{OrderId, RequestId};
 
@@ -18,10 +18,10 @@ pub enum Rejection {
     Resident { key: StockKey },
     /// The levels or the holds of a record do not allow a change.
     #[error("{key}: {reason}")]
-    Refused {
+    NotAllowed {
         key: StockKey,
         #[source]
-        reason: Refusal,
+        reason: RejectionReason,
     },
     #[error(
         "request id {request_id} was already used for a different request: use a new id for each \
@@ -61,8 +61,8 @@ pub enum Rejection {
 
 impl Rejection {
     /// Creates the rejection for a change that this record does not allow.
-    pub fn refused(key: StockKey, reason: impl Into<Refusal>) -> Self {
-        Self::Refused {
+    pub fn not_allowed(key: StockKey, reason: impl Into<RejectionReason>) -> Self {
+        Self::NotAllowed {
             key,
             reason: reason.into(),
         }
@@ -74,7 +74,7 @@ impl Rejection {
         match self {
             Self::NotFound { .. } | Self::UnknownOrder { .. } => Code::NotFound,
             Self::Resident { .. } => Code::Resident,
-            Self::Refused { reason, .. } => reason.code(),
+            Self::NotAllowed { reason, .. } => reason.code(),
             Self::Conflict { .. } => Code::RequestConflict,
             Self::NothingHeld { .. } => Code::HoldNotFound,
             Self::OrderTooLarge { .. } | Self::OtherCustomer { .. } => Code::InvalidRequest,

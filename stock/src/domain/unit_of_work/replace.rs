@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use super::draft::Draft;
 use super::rejection::{Rejection, RejectionWithLine};
 use crate::domain::customer::CustomerRow;
-use crate::domain::hold::{Expiry, HoldState, Refusal};
+use crate::domain::hold::{Expiry, HoldState, RejectionReason};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
@@ -147,20 +147,20 @@ impl Draft<'_> {
         // that the order has already locked as available, because the caller asked for the line's
         // full quantity. For example, if the order has 2 units, 1 more is free and the line asks
         // for 5, report 3 as available.
-        let refusal = match line.intent {
-            Intent::FirstOf(_) => Refusal::NoWarehouse { quantity, most },
+        let reason = match line.intent {
+            Intent::FirstOf(_) => RejectionReason::NoWarehouse { quantity, most },
             _ if keep == 0 => LevelsError::InsufficientStock {
                 available: most,
                 quantity,
             }
             .into(),
-            _ => Refusal::Kept {
+            _ => RejectionReason::Kept {
                 available: own + available,
                 quantity,
                 keep: keep.min(available),
             },
         };
-        Err(Rejection::refused(first, refusal))
+        Err(Rejection::not_allowed(first, reason))
     }
 
     /// Unlocks the locked units of an order, releases the paid ones, and gives up the expired ones.
@@ -273,5 +273,5 @@ fn has_expired_units(row: &HoldRow) -> bool {
 }
 
 fn to_quantity(key: StockKey, units: u64) -> Result<Quantity, Rejection> {
-    Quantity::new(units).map_err(|error| Rejection::refused(key, LevelsError::from(error)))
+    Quantity::new(units).map_err(|error| Rejection::not_allowed(key, LevelsError::from(error)))
 }

@@ -1,7 +1,7 @@
 //! Which units a request for a whole order moves, and when it is rejected.
 
 use super::rejection::Rejection;
-use crate::domain::hold::{Held, Hold, HoldState, Refusal};
+use crate::domain::hold::{Held, Hold, HoldState, RejectionReason};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Operation, Quantity, StockKey};
@@ -33,7 +33,7 @@ impl WholeOrder {
                 (units, _) => units,
             };
             let quantity = Quantity::new(units)
-                .map_err(|error| Rejection::refused(hold.key, LevelsError::from(error)))?;
+                .map_err(|error| Rejection::not_allowed(hold.key, LevelsError::from(error)))?;
             changes.push(self.change_for_hold(hold.key, quantity));
         }
         if changes.is_empty() {
@@ -107,5 +107,5 @@ impl WholeOrder {
 
 fn hold_expired_error(hold: &Hold) -> Rejection {
     let order_id = hold.order_id.clone();
-    Rejection::refused(hold.key, Refusal::HoldExpired { order_id })
+    Rejection::not_allowed(hold.key, RejectionReason::HoldExpired { order_id })
 }

@@ -10,7 +10,7 @@ use std::ops::Range;
 use super::draft::{Draft, Edits};
 use super::state::{State, TrackedHold, TrackedRow};
 use crate::domain::customer::CustomerRow;
-use crate::domain::hold::Refusal;
+use crate::domain::hold::RejectionReason;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
@@ -172,14 +172,16 @@ impl UnitOfWork {
         };
         let stock = record.levels.stock();
         let reason = match (change.version, change.expected_stock) {
-            (Some(expected), _) if expected != record.version => Refusal::VersionConflict {
+            (Some(expected), _) if expected != record.version => RejectionReason::VersionConflict {
                 version: record.version,
                 expected,
             },
-            (_, Some(expected)) if expected != stock => Refusal::StockConflict { stock, expected },
+            (_, Some(expected)) if expected != stock => {
+                RejectionReason::StockConflict { stock, expected }
+            }
             _ => return Ok(()),
         };
-        Err(Rejection::refused(key, reason))
+        Err(Rejection::not_allowed(key, reason))
     }
 
     /// Rebuilds the records of the original response from the log entries that have this request's

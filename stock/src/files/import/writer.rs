@@ -11,7 +11,7 @@ use super::delivery::{booked_quantity_conflict, request_id};
 use super::plan::{RowOutcome, RowPlan, below_open_orders_problem, plan_removals};
 use super::warnings;
 use crate::domain::code::Code;
-use crate::domain::hold::Refusal;
+use crate::domain::hold::RejectionReason;
 use crate::domain::levels::LevelsError;
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
@@ -341,9 +341,9 @@ fn refuse_row(outcome: &mut RowOutcome, columns: &Columns, error: &Error) {
         return;
     };
     *outcome = RowOutcome::Refused(match error.kind() {
-        ErrorKind::Repository(RepositoryError::Rejected(Rejection::Refused {
+        ErrorKind::Repository(RepositoryError::Rejected(Rejection::NotAllowed {
             reason:
-                Refusal::Levels(LevelsError::BelowCommitted {
+                RejectionReason::Levels(LevelsError::BelowCommitted {
                     locked, reserved, ..
                 }),
             ..

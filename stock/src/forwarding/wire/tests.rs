@@ -1,8 +1,8 @@
 //! Pins the texts that other versions read: the messages between instances, and what the database
 //! stores of a request.
 //!
-//! NOTE: never edit a line of the files in `tests/`. Released versions send and store exactly these
-//! texts.
+//! NOTE: never edit a line of the files in `tests/`. Databases contain these texts, and instances
+//! of the last release send them during a rollout.
 
 use super::*;
 use crate::domain::hold::Held;
@@ -210,7 +210,7 @@ fn results() -> Vec<JobResult> {
     let lost = [Some(2), None].map(|quantity| ExpiredLine { key, quantity });
     let mut results = vec![done(false, Vec::new()), done(true, lost.to_vec())];
     results.extend(shortages().map(|shortage| {
-        let rejected = Rejection::refused(key, shortage).at_line(1);
+        let rejected = Rejection::not_allowed(key, shortage).at_line(1);
         Err(JobError::rejected(rejected, records.clone()))
     }));
     let needs_rows = JobError::NeedsRows {
@@ -227,21 +227,21 @@ fn results() -> Vec<JobResult> {
     results
 }
 
-fn shortages() -> [Refusal; 4] {
+fn shortages() -> [RejectionReason; 4] {
     let available = 3;
     let quantity = 5;
     [
-        Refusal::Levels(LevelsError::InsufficientStock {
+        RejectionReason::Levels(LevelsError::InsufficientStock {
             available,
             quantity,
         }),
-        Refusal::Kept {
+        RejectionReason::Kept {
             available,
             quantity,
             keep: 2,
         },
-        Refusal::NoWarehouse { quantity, most: 4 },
-        Refusal::LimitExceeded {
+        RejectionReason::NoWarehouse { quantity, most: 4 },
+        RejectionReason::LimitExceeded {
             product_id: Id::new(11).unwrap(),
             limit: 6,
             units: 7,

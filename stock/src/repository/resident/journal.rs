@@ -15,7 +15,7 @@ use redis::{Script, cmd};
 
 use self::entry::{AcceptedRequest, RejectedRequest};
 use super::order::StreamId;
-use super::redis::{REFUSED_STREAM_KEY, REQUEST_IDS_KEY, ResidentRedis, StreamEntry};
+use super::redis::{REJECTED_ORDERS_KEY, REQUEST_IDS_KEY, ResidentRedis, StreamEntry};
 use crate::repository::error::RepositoryError;
 use crate::store::Store;
 
@@ -53,7 +53,7 @@ pub(super) async fn migrate_to_database(
         entries = waiting,
         "moving the journal of an earlier release from Redis to the database"
     );
-    stop_legacy_sales(redis).await?;
+    stop_sales_of_first_release(redis).await?;
     drain_journal_into_database(redis, store).await?;
     report_diverged_records(redis).await?;
     let generation: Option<i64> = redis
@@ -61,7 +61,7 @@ pub(super) async fn migrate_to_database(
         .await?;
     let generation = generation.unwrap_or(0);
     for number in [generation, generation - 1] {
-        migrate_legacy_request_ids(redis, &resident_key(&format!("requests:{number}"))).await?;
+        migrate_request_ids(redis, &resident_key(&format!("requests:{number}"))).await?;
     }
     let rest = ["records", "state"].map(resident_key);
     redis.query(cmd("UNLINK").arg(&rest)).await
@@ -69,7 +69,7 @@ pub(super) async fn migrate_to_database(
 
 /// Stops any instance of the first release from selling its records. If the upgrade is rolled back,
 /// that release loads the records again.
-async fn stop_legacy_sales(redis: &ResidentRedis) -> Result<(), RepositoryError> {
+async fn stop_sales_of_first_release(redis: &ResidentRedis) -> Result<(), RepositoryError> {
     let records: Vec<String> = redis
         .query(cmd("SMEMBERS").arg(resident_key("records")))
         .await?;
@@ -139,7 +139,7 @@ async fn report_diverged_records(redis: &ResidentRedis) -> Result<(), Repository
         // record contradicted the database, so an operator must check it even if Redis has kept
         // none of its requests.
         let mut list = cmd("XADD");
-        list.arg(REFUSED_STREAM_KEY).arg(&["*", "reason", &reason]);
+        list.arg(REJECTED_ORDERS_KEY).arg(&["*", "reason", &reason]);
         redis.query::<()>(&list).await?;
         redis
             .query::<()>(cmd("HDEL").arg(resident_key("diverged")).arg(name))
@@ -192,7 +192,7 @@ async fn remove_entries_and_store_rejections(
     }
     let script = Script::new(include_str!("journal/remove.lua"));
     let mut call = script.key(stream);
-    call.key(REFUSED_STREAM_KEY)
+    call.key(REJECTED_ORDERS_KEY)
         .arg(serde_json::json!(rejections).to_string());
     redis
         .with_connection(async |commands, _| call.invoke_async(commands).await)
@@ -201,10 +201,7 @@ async fn remove_entries_and_store_rejections(
 
 /// Moves request ids from one of the first release's hashes into the current set, so that a
 /// client's retry gets the original response.
-async fn migrate_legacy_request_ids(
-    redis: &ResidentRedis,
-    hash: &str,
-) -> Result<(), RepositoryError> {
+async fn migrate_request_ids(redis: &ResidentRedis, hash: &str) -> Result<(), RepositoryError> {
     let mut scan = 0;
     loop {
         let (next, stream_ids): (u64, HashMap<String, String>) = redis

@@ -2,7 +2,7 @@
 //! it.
 
 use super::Resident;
-use super::redis::RefusedOrder;
+use super::redis::RejectedOrder;
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
@@ -108,7 +108,7 @@ impl Resident {
     /// # Errors
     ///
     /// Returns [`RepositoryError::ResidentUnavailable`] if Redis does not respond.
-    pub async fn refused(&self) -> Result<Vec<RefusedOrder>, RepositoryError> {
-        self.redis.refused_orders().await
+    pub async fn rejected_orders(&self) -> Result<Vec<RejectedOrder>, RepositoryError> {
+        self.redis.rejected_orders().await
     }
 }

@@ -33,7 +33,7 @@ use crate::repository::error::RepositoryError;
 pub(super) const ORDERS_STREAM_KEY: &str = "product_stock:resident:orders";
 
 /// The stream of orders that the database has rejected.
-pub(super) const REFUSED_STREAM_KEY: &str = "product_stock:resident:refused";
+pub(super) const REJECTED_ORDERS_KEY: &str = "product_stock:resident:refused";
 
 /// The sorted set of recent request ids, scored by time.
 pub(super) const REQUEST_IDS_KEY: &str = "product_stock:resident:requests";
@@ -69,7 +69,7 @@ pub(super) struct PendingOrders {
 
 /// An order that was acknowledged, and that the database has rejected later.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RefusedOrder {
+pub struct RejectedOrder {
     /// The id of its request.
     pub request_id: String,
     /// Its changes, as stored in the stream `product_stock:resident:refused`.
@@ -250,11 +250,11 @@ impl ResidentRedis {
     }
 
     /// The orders that the database has rejected.
-    pub(super) async fn refused_orders(&self) -> Result<Vec<RefusedOrder>, RepositoryError> {
-        let entries = self.xrange((REFUSED_STREAM_KEY, "-", "+")).await?;
+    pub(super) async fn rejected_orders(&self) -> Result<Vec<RejectedOrder>, RepositoryError> {
+        let entries = self.xrange((REJECTED_ORDERS_KEY, "-", "+")).await?;
         let read = |(_, mut fields): StreamEntry| {
             let mut field = |name| fields.remove(name).unwrap_or_default();
-            RefusedOrder {
+            RejectedOrder {
                 request_id: field("request"),
                 order: field("order"),
                 reason: field("reason"),
@@ -300,7 +300,7 @@ impl ResidentRedis {
         );
         self.eval(
             include_str!("sync.lua"),
-            (ORDERS_STREAM_KEY, REFUSED_STREAM_KEY),
+            (ORDERS_STREAM_KEY, REJECTED_ORDERS_KEY),
             arguments,
         )
         .await

@@ -109,7 +109,7 @@ impl Resident {
                 // The claim failed, because an order that waits in Redis has the same id. Wait
                 // until that order is written to the database, and claim again. The database then
                 // finds the id in its log, and rejects this request.
-                None => self.settle(self.retry_timeout).await?,
+                None => self.wait_for_write_back(self.retry_timeout).await?,
             }
         };
         let result = work.await;
@@ -266,7 +266,7 @@ impl Resident {
         // would be found in neither place.
         let id_use = self.redis.read_id_usage(id).await?;
         if id_use == RequestIdUsage::Waiting {
-            self.settle(self.retry_timeout).await?;
+            self.wait_for_write_back(self.retry_timeout).await?;
         }
         if self.is_logged(request).await? {
             return self.replay_from_log(request).await;
@@ -357,7 +357,7 @@ fn records_after_each_change(
         let record = &mut records[found.map_err(|_| residence_changed_error())?];
         let levels = record.levels.apply(change.operation, change.quantity);
         record.levels = levels.map_err(|reason| {
-            let rejection = Rejection::refused(change.key, reason);
+            let rejection = Rejection::not_allowed(change.key, reason);
             JobError::rejected(rejection.at_line(index), Vec::new())
         })?;
         Ok(*record)

@@ -1,6 +1,6 @@
 //! The database that a copy is written to, and the mark of an unfinished copy.
 //!
-//! The mark is a row in the migrations table, so that released versions also refuse to start on the
+//! The mark is a row in the migrations table, so that every instance refuses to start on the
 //! database. It records which run owns it. Every write first locks the row and checks the owner, so
 //! a run that has been taken over can no longer change anything.
 

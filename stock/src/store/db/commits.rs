@@ -215,7 +215,7 @@ mod tests {
         EntryId {
             stock_id: 1,
             version,
-            request_id: RequestId::make(),
+            request_id: RequestId::generate(),
         }
     }
 

@@ -29,7 +29,7 @@ use self::topology::Topology;
 use super::commits::{CommitTracker, DataLossSignal};
 use super::url::MySqlUrl;
 use super::{DATABASE_RESPONSE_TIMEOUT, PING_TIMEOUT, with_timeout};
-use crate::store::{Access, DatabaseLock, StoreError};
+use crate::store::{DatabaseLock, StoreError, StoreOptions};
 
 pub(in crate::store) use self::pool::Connections;
 pub(in crate::store) use self::server::durability_warnings;
@@ -52,7 +52,7 @@ type ChosenHostPools = Result<HostPools, StoreError>;
 pub(in crate::store) struct FailoverPool {
     chosen: watch::Receiver<ChosenHostPools>,
     purpose: PoolPurpose,
-    access: Access,
+    store_options: StoreOptions,
     pub(super) commits: CommitTracker,
     /// Tracks which host takes writes or, with a single host, which of its addresses responds.
     /// Also reloads the certificates.
@@ -90,7 +90,7 @@ impl FailoverPool {
 
     /// How many connections can be in use at once.
     pub(super) fn connection_limit(&self) -> u32 {
-        self.purpose.pool_size(self.access)
+        self.purpose.pool_size(self.store_options)
     }
 
     pub(super) async fn close(&self) {
@@ -111,12 +111,12 @@ impl FailoverPool {
 /// Connects once up front, to detect a wrong address, a wrong password or a server that is too old.
 pub(super) async fn open(
     url: &MySqlUrl,
-    access: Access,
+    store_options: StoreOptions,
     data_loss: &DataLossSignal,
 ) -> Result<[FailoverPool; 2], StoreError> {
     let commits = CommitTracker::default();
     let (chosen, follow) = if url.has_several_hosts() {
-        let hosts = HostFollower::open(url, access, data_loss.clone()).await?;
+        let hosts = HostFollower::open(url, store_options, data_loss.clone()).await?;
         (
             hosts.subscribe_to_chosen_host(),
             hosts.monitor_and_switch_hosts(commits.clone()).boxed(),
@@ -131,7 +131,13 @@ pub(super) async fn open(
         )
         .await?;
         connection.close().await?;
-        let pools = HostPools::new(&options, &status, access, AccessMode::ReadWrite, data_loss);
+        let pools = HostPools::new(
+            &options,
+            &status,
+            store_options,
+            AccessMode::ReadWrite,
+            data_loss,
+        );
         let (_, chosen) = watch::channel(Ok(pools.clone()));
         (
             chosen,
@@ -146,7 +152,7 @@ pub(super) async fn open(
     Ok(PoolPurpose::ALL.map(|purpose| FailoverPool {
         chosen: chosen.clone(),
         purpose,
-        access,
+        store_options,
         commits: commits.clone(),
         task: task.clone(),
     }))
@@ -221,7 +227,7 @@ pub(in crate::store) async fn try_hold_expiry_lock(
     if granted == Some(1) {
         return Ok(Some(lock));
     }
-    lock.end().await;
+    lock.release().await;
     Ok(None)
 }
 

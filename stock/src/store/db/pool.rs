@@ -6,7 +6,7 @@ use super::commits::{CommitTracker, DataLossSignal};
 use super::session::Session;
 use super::url::DatabaseUrl;
 use super::{mysql, sqlite};
-use crate::store::{Access, StoreError};
+use crate::store::{StoreError, StoreOptions};
 
 /// A pool for either transactions or reads. Connections are opened on demand.
 #[derive(Debug)]
@@ -19,11 +19,13 @@ impl Pool {
     /// Returns the pool for transactions, and that for reads.
     pub(in crate::store) async fn open(
         url: &DatabaseUrl,
-        access: Access,
+        store_options: StoreOptions,
         data_loss: &DataLossSignal,
     ) -> Result<[Self; 2], StoreError> {
         Ok(match url {
-            DatabaseUrl::MySql(url) => mysql::open(url, access, data_loss).await?.map(Self::MySql),
+            DatabaseUrl::MySql(url) => mysql::open(url, store_options, data_loss)
+                .await?
+                .map(Self::MySql),
             DatabaseUrl::Sqlite(url) => Self::from_sqlite(sqlite::open(url).await?),
         })
     }

@@ -1,7 +1,8 @@
 //! The ledger of pruned log entries on MySQL and MariaDB, kept in a row of `stock_feed`.
 //!
 //! A number below the oldest entry was either pruned or never used, and only the former means that
-//! a consumer has missed something. This version records what it prunes, but older versions do not.
+//! a consumer has missed something. Pruning records what it deletes, but a log may also have been
+//! pruned before the ledger existed, or by hand.
 //! So numbers that leave the log unrecorded count as pruned, unless the records' versions show that
 //! no entry is missing.
 
@@ -118,20 +119,19 @@ impl PruningLedger {
             self.pruned = self.pruned.union(&head.up_to(gap.end - 1));
         }
         self.removed += deleted;
-        // An older version of this program may prune at the same time, and does not record what it
-        // deletes. So mark the ids below the remaining log as accounted for (`checked`) only if
-        // this transaction has deleted all of `numbers` itself, starting at the oldest entry. The
-        // older version starts at that entry too: if it came first, this condition is false, and if
-        // it comes second, it waits for this transaction's row lock.
+        // Someone may delete entries at the same time without recording them. So mark the ids below
+        // the remaining log as accounted for (`checked`) only if this transaction has deleted all
+        // of `numbers` itself, starting at the oldest entry. If the other deletion starts at that
+        // entry too and came first, this condition is false. If it comes second, it waits for this
+        // transaction's row lock.
         let is_undisturbed =
             numbers.first() == self.oldest.as_ref() && deleted == numbers.len() as u64;
         if is_undisturbed {
             let rest = Self::read(session).await?;
             self.checked = self.checked.union(&rest.numbers_below_oldest_entry(head));
             if rest.oldest.is_none() && head.gaps().is_empty() {
-                // The log is now empty. Older versions of this program delete entries without
-                // counting them in `removed`, so add those entries to the count. Their ids are in
-                // `pruned` by now.
+                // The log is now empty. Add the entries that were deleted without being counted in
+                // `removed`. Their ids are in `pruned` by now.
                 let unaccounted = count_unrecorded_deletions(session).await?;
                 self.removed = rest.removed.saturating_add_signed(unaccounted);
             }

@@ -1,12 +1,11 @@
 //! Statements that write holds.
 //!
 //! The totals of a hold, such as `shipped`, are valid only while `counted_at` equals `updated_at`.
-//! Older releases set `updated_at`, but neither the totals nor `counted_at`, so their writes mark
-//! the totals as unknown.
+//! Holds that were last written by version 0.1.0 have a newer `updated_at`, or no `counted_at`, so
+//! their totals are unknown.
 //!
-//! On SQLite two writes can fall into the same millisecond. So this release appends three zeros to
-//! its timestamps: it writes `12:00:00.123000` where an older release writes `12:00:00.123`, and
-//! the two texts differ.
+//! On SQLite two writes can fall into the same millisecond. So a write that keeps the totals
+//! appends three zeros to its timestamps: `12:00:00.123000` differs from a stored `12:00:00.123`.
 
 use std::collections::BTreeMap;
 

@@ -57,7 +57,7 @@ async fn a_delayed_lease_holder_writes_nothing_under_its_stale_lease(backend: &B
     let Changed {
         row: after, entry, ..
     } = before
-        .change(&change, None, fence, (&RequestId::make(), 0))
+        .change(&change, None, fence, (&RequestId::generate(), 0))
         .unwrap();
     let mut changeset = Changeset::default();
     changeset.rows.push(RowWrite::new(&before, after));

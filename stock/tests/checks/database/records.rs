@@ -27,7 +27,7 @@ async fn a_request_over_a_thousand_records(backend: &Backend, repository: &dyn S
         .iter()
         .map(|key| Change::new(*key, Operation::Lock, records::quantity(1)))
         .collect();
-    let request = Request::batch(changes.clone()).id(RequestId::make());
+    let request = Request::batch(changes.clone()).id(RequestId::generate());
     let answer = repository.apply(request.clone()).await.unwrap();
     assert!(
         answer

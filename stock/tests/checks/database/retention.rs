@@ -127,7 +127,7 @@ async fn pruning_the_log_forgets_request_ids_and_keeps_the_audit_consistent(back
         records::make(repository.as_ref(), 10).await,
         records::make(repository.as_ref(), 10).await,
     ];
-    let request = Request::batch(keys.map(|key| lock(key, 1)).into()).id(RequestId::make());
+    let request = Request::batch(keys.map(|key| lock(key, 1)).into()).id(RequestId::generate());
     repository.apply(request.clone()).await.unwrap();
     tokio::time::sleep(std::time::Duration::from_millis(5)).await;
     repository.change(lock(keys[0], 1)).await.unwrap();
@@ -177,8 +177,9 @@ async fn the_log_entries_of_a_request_are_pruned_all_or_none(backend: &Backend) 
     let mut requests = Vec::new();
     for _ in 0..5 {
         let both = [[keys[0], keys[2]], [keys[1], keys[3]]];
-        let both = both
-            .map(|keys| Request::batch(keys.map(|key| lock(key, 1)).into()).id(RequestId::make()));
+        let both = both.map(|keys| {
+            Request::batch(keys.map(|key| lock(key, 1)).into()).id(RequestId::generate())
+        });
         together(backend.store.as_ref(), &keys, &both).await;
         requests.extend(both);
     }

@@ -98,7 +98,7 @@ async fn a_combined_write_stores_odd_ids_verbatim_and_fails_whole_on_a_conflict(
 fn locked(row: &StockRow, units: u64, fence: Option<u64>) -> RowWrite {
     let change = Change::new(row.record.key, Operation::Lock, quantity(units));
     let changed = row
-        .change(&change, None, fence, (&RequestId::make(), 0))
+        .change(&change, None, fence, (&RequestId::generate(), 0))
         .unwrap();
     RowWrite::new(row, changed.row)
 }

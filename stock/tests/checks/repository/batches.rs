@@ -25,7 +25,7 @@ async fn a_batch_of_changes_is_applied_in_order_or_not_at_all(subject: &Subject)
     let pay = Change::new(second, Reserve, quantity(2)).order(order.clone());
     let changes = vec![lock(second, 1), lock(first, 5), lock(second, 1), pay];
     let answer = repository
-        .apply(Request::batch(changes).id(RequestId::make()))
+        .apply(Request::batch(changes).id(RequestId::generate()))
         .await
         .expect("applied");
     let told: Vec<_> = answer

@@ -176,7 +176,7 @@ async fn buy_out(repository: Arc<dyn StockRepository>, key: StockKey, number: u6
             .await
         {
             Ok(_) => changes += 1,
-            Err(RepositoryError::Rejected(Rejection::Refused { .. })) => {
+            Err(RepositoryError::Rejected(Rejection::NotAllowed { .. })) => {
                 // Other tasks may still put units back.
                 let left: StockRecord = repository.get(key).await.expect("read");
                 if left.levels.stock() == 0 {

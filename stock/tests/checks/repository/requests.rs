@@ -19,7 +19,7 @@ async fn a_retry_gets_the_first_response_and_another_request_with_its_id_conflic
 ) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let (key, other) = (make(repository, 10).await, make(repository, 10).await);
-    let id = RequestId::make();
+    let id = RequestId::generate();
     let change = Change::new(key, Lock, quantity(10)).order(order());
     let request = Request::one(change.clone()).id(id.clone());
     let first = repository.apply(request.clone()).await.expect("applied");
@@ -68,7 +68,7 @@ async fn a_retry_gets_the_first_response_and_another_request_with_its_id_conflic
 async fn a_rejected_request_can_succeed_when_retried_with_the_same_id(subject: &Subject) {
     let repository = subject.repository();
     let key = make(repository, 1).await;
-    let request = Request::one(Change::new(key, Lock, quantity(2))).id(RequestId::make());
+    let request = Request::one(Change::new(key, Lock, quantity(2))).id(RequestId::generate());
     let refused = repository
         .apply(request.clone())
         .await
@@ -99,7 +99,7 @@ async fn concurrent_duplicates_of_a_request_are_applied_once(subject: &Subject) 
     ];
     for round in 1..=5 {
         let changes = keys.map(|key| Change::new(key, Lock, quantity(1)));
-        let request = Request::batch(changes.into()).id(RequestId::make());
+        let request = Request::batch(changes.into()).id(RequestId::generate());
         let mut senders = tokio::task::JoinSet::new();
         for repository in repositories.iter().cycle().take(8) {
             let (repository, request) = (repository.clone(), request.clone());
@@ -142,7 +142,7 @@ async fn the_stock_log_lists_each_change_with_its_request_id_and_order(subject: 
         Change::new(key, Add, quantity(2)),
     ];
     let batch = repository
-        .apply(Request::batch(changes).id(RequestId::make()))
+        .apply(Request::batch(changes).id(RequestId::generate()))
         .await
         .expect("applied");
 

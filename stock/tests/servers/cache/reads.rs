@@ -172,7 +172,7 @@ async fn a_replayed_response_does_not_put_its_old_record_into_the_cache() {
     let redis = redis.unwrap();
     let key = make(backend.row_lock().as_ref(), 10).await;
     let request =
-        Request::one(Change::new(key, Operation::Lock, quantity(1))).id(RequestId::make());
+        Request::one(Change::new(key, Operation::Lock, quantity(1))).id(RequestId::generate());
     backend.row_lock().apply(request.clone()).await.unwrap();
     backend
         .row_lock()

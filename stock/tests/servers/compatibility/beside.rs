@@ -83,7 +83,7 @@ async fn old_and_new_versions_forward_to_each_others_writer() -> anyhow::Result<
             anyhow::Ok(page.as_str().unwrap().to_owned())
         };
         let buy = async |instance: &Instance| {
-            let id = RequestId::make().to_string();
+            let id = RequestId::generate().to_string();
             instance.expect(&change(&id, "1/0/lock", 1)).await
         };
         eventually(async || {

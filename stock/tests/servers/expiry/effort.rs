@@ -7,7 +7,7 @@ use stock::domain::operation::StockKey;
 use stock::domain::request::Request;
 use stock::internals::expiry::{ExpiryReport, HoldExpiry};
 use stock::internals::repository::Engine;
-use stock::internals::store::Access;
+use stock::internals::store::StoreOptions;
 use testkit::eventually;
 
 use crate::support::backends::{Backend, leased_with};
@@ -64,16 +64,16 @@ async fn hold_expiry_blocked_by_locked_rows_leaves_connections_free_for_orders()
     let keys = make_many(backend.row_lock().as_ref(), 4, 100).await;
     expired_holds(&backend, &keys, 40).await;
     // Four connections for writes. The server waits an hour for a stopped writer.
-    let access = Access {
+    let store_options = StoreOptions {
         lease: Duration::from_secs(3_600),
         connections: 8,
-        ..Access::default()
+        ..StoreOptions::default()
     };
-    let stopped = leased_with(&backend.url, access).await;
+    let stopped = leased_with(&backend.url, store_options).await;
     let mut stopped = stopped.begin().await.unwrap();
     stopped.lock_rows(&keys[1..]).await.unwrap();
 
-    let store = leased_with(&backend.url, access).await;
+    let store = leased_with(&backend.url, store_options).await;
     let expiry = HoldExpiry::new(Arc::new(Engine::row_lock(store)));
     let pass = tokio::spawn(async move { expiry.pass().await });
     let waiting = "SELECT id FROM information_schema.processlist \

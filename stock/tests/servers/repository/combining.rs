@@ -169,7 +169,7 @@ async fn buy(repository: &dyn StockRepository, keys: &[StockKey], puts_back: boo
     };
     match all(Operation::Lock).await {
         Ok(_) => {}
-        Err(RepositoryError::Rejected(Rejection::Refused { .. })) => {
+        Err(RepositoryError::Rejected(Rejection::NotAllowed { .. })) => {
             return Told {
                 refused: 1,
                 ..Told::default()

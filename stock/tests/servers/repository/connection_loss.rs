@@ -8,7 +8,7 @@ use rand::RngExt as _;
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request, RequestId};
 use stock::internals::repository::{Engine, StockRepository};
-use stock::internals::store::{self, Access, Store, Writers};
+use stock::internals::store::{self, Locking, Store, StoreOptions};
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records;
@@ -49,15 +49,15 @@ async fn lock_for_a_while(
     (locked, unknown)
 }
 
-async fn answers_hold(writers: Writers, over: impl Fn(Arc<Store>) -> Arc<dyn StockRepository>) {
+async fn answers_hold(locking: Locking, over: impl Fn(Arc<Store>) -> Arc<dyn StockRepository>) {
     let backend = Backend::mariadb().await;
     let (proxy, url) = backend.proxy().await;
-    let access = Access {
-        writers,
-        ..Access::default()
+    let store_options = StoreOptions {
+        locking,
+        ..StoreOptions::default()
     };
     let repository = over(
-        store::open_with(&url.parse().unwrap(), access)
+        store::open_with(&url.parse().unwrap(), store_options)
             .await
             .unwrap(),
     );
@@ -97,12 +97,12 @@ async fn answers_hold(writers: Writers, over: impl Fn(Arc<Store>) -> Arc<dyn Sto
 
 #[tokio::test(flavor = "multi_thread")]
 async fn row_lock_responses_match_the_database_despite_connection_resets() {
-    answers_hold(Writers::Queue, |store| Arc::new(Engine::row_lock(store))).await;
+    answers_hold(Locking::RowLocks, |store| Arc::new(Engine::row_lock(store))).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn redlock_responses_match_the_database_despite_connection_resets() {
-    answers_hold(Writers::HoldLeases, |store| {
+    answers_hold(Locking::Leases, |store| {
         Arc::new(Engine::redlock(store, sim_locks()))
     })
     .await;

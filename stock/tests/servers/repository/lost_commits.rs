@@ -154,7 +154,7 @@ async fn a_retry_commits_before_responding_so_that_the_original_is_durable() {
     for repository in [backend.row_lock(), backend.redlocked(&sim_locks())] {
         let key = records::make(repository.as_ref(), 10).await;
         let request = Request::one(Change::new(key, Operation::Lock, records::quantity(1)))
-            .id(RequestId::make());
+            .id(RequestId::generate());
         let first = repository.apply(request.clone()).await.unwrap();
         let commits = commits(&backend).await;
         let updated = updated_at(&backend, key).await;

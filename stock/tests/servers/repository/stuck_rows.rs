@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use stock::domain::operation::StockKey;
 use stock::domain::request::Request;
 use stock::internals::repository::{Engine, StockRepository};
-use stock::internals::store::Access;
+use stock::internals::store::StoreOptions;
 use testkit::{Mode, PATIENCE, eventually};
 use tokio::task::JoinSet;
 
@@ -111,9 +111,9 @@ async fn a_stuck_row_does_not_occupy_the_only_write_connection() {
     let backend = Backend::own_server().await;
     let store = leased_with(
         &backend.url,
-        Access {
+        StoreOptions {
             connections: 2,
-            ..Access::default()
+            ..StoreOptions::default()
         },
     )
     .await;

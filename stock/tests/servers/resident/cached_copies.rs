@@ -34,7 +34,7 @@ async fn check(db: u16) {
     };
     let settings = Settings {
         redis: Some(place.clone()),
-        patience: Duration::from_secs(2),
+        read_timeout: Duration::from_secs(2),
         ..Settings::default()
     };
     let cached = Cached::new(backend.row_lock(), &settings);
@@ -49,7 +49,7 @@ async fn check(db: u16) {
     let key = records::make(&cached, 10).await;
     for round in 1..=3 {
         resident.change(lock(key, 1)).await.unwrap();
-        resident.settle(PATIENCE).await.unwrap();
+        resident.wait_for_write_back(PATIENCE).await.unwrap();
         // The message updates the copy, long before the copy would expire.
         eventually(async || cached.get(key).await.unwrap().version == round).await;
         let is_near = async || cached.read(key).await.unwrap().level == Level::Local;

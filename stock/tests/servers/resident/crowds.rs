@@ -48,13 +48,13 @@ async fn baskets_that_share_a_redis_call_each_get_all_their_units_or_none() {
     let refusals: Vec<_> = answers.iter().filter_map(|it| it.as_ref().err()).collect();
     assert_eq!(refusals.len(), 40);
     assert!(refusals.iter().all(|it| it.code() == "insufficient_stock"));
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     for (key, units) in [(plenty, 33), (scarce, 11)] {
         let audit = records::reconciled_audit(resident.store(), key).await;
         assert_eq!(audit.record.levels.locked(), units);
         assert_eq!(resident.get(key).await.unwrap(), audit.record);
     }
-    assert_eq!(resident.refused().await.unwrap(), []);
+    assert_eq!(resident.rejected_orders().await.unwrap(), []);
 }
 
 #[tokio::test]
@@ -78,7 +78,7 @@ async fn a_sold_out_resident_record_replays_retries_and_sells_new_units_once() {
     let key = records::make(&resident, 1).await;
     let sold = Request::one(lock(key, 1));
     resident.apply(sold.clone()).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let forget = ["DEL", "product_stock:resident:requests"];
     redis.command(&forget).await.unwrap();
 
@@ -91,8 +91,8 @@ async fn a_sold_out_resident_record_replays_retries_and_sells_new_units_once() {
         let after = resident.change(lock(key, 1)).await.unwrap().levels;
         assert_eq!((after.available(), after.locked()), (0, round));
     }
-    resident.settle(PATIENCE).await.unwrap();
-    assert_eq!(resident.refused().await.unwrap(), []);
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
+    assert_eq!(resident.rejected_orders().await.unwrap(), []);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -24,7 +24,7 @@ async fn levels_left_in_redis_by_a_rolled_back_load_are_not_used_for_orders() {
         sim_nodes(),
     );
     let config = ResidentConfig {
-        patience: Duration::from_millis(100),
+        retry_timeout: Duration::from_millis(100),
         ..ResidentConfig::new(redis.url())
     };
     let hasty = Resident::open(backend.leased.clone(), locks_on(&nodes), config)
@@ -38,7 +38,7 @@ async fn levels_left_in_redis_by_a_rolled_back_load_are_not_used_for_orders() {
 
     let resident = open(&backend, &redis, &locks_on(&nodes)).await;
     resident.change(lock(key, 4)).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let mut put = vec!["HSET".to_owned(), hash(key)];
     put.extend(late);
     redis.command(&["DEL", &hash(key)]).await.unwrap();
@@ -49,7 +49,7 @@ async fn levels_left_in_redis_by_a_rolled_back_load_are_not_used_for_orders() {
 
     let after = resident.change(lock(key, 6)).await.unwrap();
     assert_eq!(after.levels.available(), 0, "it goes on from what was sold");
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     assert_eq!(
         records::reconciled_audit(backend.store.as_ref(), key)
             .await
@@ -130,8 +130,8 @@ async fn an_order_that_redis_lost_is_not_written_after_its_record_is_reloaded() 
     resumes.set(()).unwrap();
     restarted.unwrap();
 
-    writer.settle(PATIENCE).await.unwrap();
-    assert_eq!(writer.refused().await.unwrap(), []);
+    writer.wait_for_write_back(PATIENCE).await.unwrap();
+    assert_eq!(writer.rejected_orders().await.unwrap(), []);
     assert_eq!(
         records::reconciled_audit(backend.store.as_ref(), key)
             .await
@@ -175,7 +175,7 @@ async fn a_resident_read_succeeds_after_its_load_into_redis_meets_a_conflict() {
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 6)).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     redis.command(&["DEL", &hash(key)]).await.unwrap();
     fail::cfg("resident-loaded", "1*return").unwrap();
     assert_eq!(resident.get(key).await.unwrap().levels.locked(), 6);
@@ -203,7 +203,7 @@ async fn a_new_resident_record_does_not_wait_for_the_queued_orders_of_others() {
         .unwrap()
         .unwrap();
     drop(kept_out);
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
 }
 
 /// An instance that has never sold a record, and writes no orders, must wait for those of another

@@ -99,10 +99,10 @@ async fn any_instance_can_write_queued_resident_orders_to_the_database_on_demand
     let (first, second) = (place.open(LONG, 1_000).await, place.open(LONG, 1_000).await);
     let key = records::make(first.as_ref(), 10).await;
     sell(&first, key, 1).await;
-    first.settle(PATIENCE).await.unwrap();
+    first.wait_for_write_back(PATIENCE).await.unwrap();
     for units in 2..5 {
         sell(&second, key, 1).await;
-        second.settle(PATIENCE).await.unwrap();
+        second.wait_for_write_back(PATIENCE).await.unwrap();
         assert_eq!(place.written(key).await, units);
     }
     assert!(second.release(key).await.unwrap());

@@ -90,7 +90,7 @@ async fn an_instance_that_stands_in_asks_for_the_lease_again_after_it_repeats_an
     let key = records::make(resident.as_ref(), 1_000_000).await;
     let sell = async || {
         resident.change(lock(key, 1)).await.unwrap();
-        resident.settle(PATIENCE).await.unwrap();
+        resident.wait_for_write_back(PATIENCE).await.unwrap();
     };
     sell().await;
     lease.release().await.unwrap();
@@ -121,8 +121,11 @@ async fn an_instance_on_the_wrong_database_does_not_stand_in() {
     let stray = open(&wrong, &redis, &locks).await;
 
     seller.change(lock(key, 3)).await.unwrap();
-    stray.settle(Duration::from_secs(2)).await.unwrap_err();
-    seller.settle(PATIENCE).await.unwrap();
+    stray
+        .wait_for_write_back(Duration::from_secs(2))
+        .await
+        .unwrap_err();
+    seller.wait_for_write_back(PATIENCE).await.unwrap();
     let stored = records::reconciled_audit(&right.store, key).await.record;
     assert_eq!(stored.levels.locked(), 3);
 }
@@ -145,7 +148,7 @@ async fn an_instance_stands_in_for_a_logged_order_of_an_earlier_epoch() {
     let locks = sim_locks();
     let _lease = locks.lock(LEASE).await.unwrap();
     let resident = open(&backend, &redis, &locks).await;
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let stored = records::reconciled_audit(&backend.store, key).await.record;
     assert_eq!(stored.levels.locked(), 3);
 }

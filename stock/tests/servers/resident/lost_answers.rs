@@ -23,11 +23,11 @@ struct Scene {
 }
 
 impl Scene {
-    async fn new(backend: Backend, patience: Duration) -> Self {
+    async fn new(backend: Backend, retry_timeout: Duration) -> Self {
         let redis = RedisServer::start().await.unwrap();
         let proxy = Proxy::start(redis.addr()).await;
         let config = ResidentConfig {
-            patience,
+            retry_timeout,
             ..ResidentConfig::new(format!("redis://{}", proxy.addr()))
         };
         let resident = Resident::open(backend.store.clone(), sim_locks(), config)
@@ -35,7 +35,7 @@ impl Scene {
             .unwrap();
         let key = records::make(&resident, 10).await;
         // With a short timeout, a stall can fail any request.
-        let first = Request::one(lock(key, 1)).id(RequestId::make());
+        let first = Request::one(lock(key, 1)).id(RequestId::generate());
         eventually(async || resident.apply(first.clone()).await.is_ok()).await;
         Self {
             backend,
@@ -58,7 +58,7 @@ impl Scene {
     }
 
     fn request(&self) -> Request {
-        Request::one(lock(self.key, 2)).id(RequestId::make())
+        Request::one(lock(self.key, 2)).id(RequestId::generate())
     }
 }
 
@@ -79,7 +79,7 @@ async fn an_order_whose_redis_reply_is_lost_succeeds_and_is_applied_once() {
         "it is the first answer"
     );
     assert!(scene.resident.apply(request).await.unwrap().replayed);
-    scene.resident.settle(PATIENCE).await.unwrap();
+    scene.resident.wait_for_write_back(PATIENCE).await.unwrap();
     let audit = records::reconciled_audit(scene.backend.store.as_ref(), scene.key).await;
     assert_eq!((audit.record.version, audit.record.levels.locked()), (2, 3));
 }

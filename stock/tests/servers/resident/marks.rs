@@ -136,6 +136,6 @@ async fn a_stock_take_of_many_resident_records_succeeds_during_a_sale() {
         () = sale => unreachable!("the sale has no end"),
     };
     assert_eq!(counted.unwrap().records.len(), keys.len());
-    selling.settle(PATIENCE).await.unwrap();
-    assert_eq!(selling.refused().await.unwrap(), []);
+    selling.wait_for_write_back(PATIENCE).await.unwrap();
+    assert_eq!(selling.rejected_orders().await.unwrap(), []);
 }

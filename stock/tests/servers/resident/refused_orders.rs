@@ -31,16 +31,16 @@ async fn a_queued_order_that_the_database_rejects_is_set_aside_and_others_contin
         vec![lock(bad, 1), lock(good, 1)],
         vec![lock(good, 2)],
     ];
-    let requests = requests.map(|changes| Request::batch(changes).id(RequestId::make()));
+    let requests = requests.map(|changes| Request::batch(changes).id(RequestId::generate()));
     for request in &requests {
         resident.apply(request.clone()).await.unwrap();
     }
     let sql = "UPDATE product_stocks SET stock = 3, available_stock = 2 WHERE variant_id = ";
     backend.run_sql(&format!("{sql}{}", bad.variant_id)).await;
     drop(kept_out);
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
 
-    let refused = resident.refused().await.unwrap();
+    let refused = resident.rejected_orders().await.unwrap();
     assert_eq!(refused.len(), 1, "{refused:?}");
     assert_eq!(refused[0].request_id, requests[0].request_id.as_str());
     assert!(refused[0].reason.contains("(3 requested,"), "{refused:?}");
@@ -57,7 +57,7 @@ async fn a_queued_order_that_the_database_rejects_is_set_aside_and_others_contin
         "insufficient_stock",
         "it is decided anew: {error:?}"
     );
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     for key in [bad, good] {
         assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
     }
@@ -89,7 +89,7 @@ async fn an_unreadable_entry_of_the_order_stream_is_set_aside_and_others_continu
         .await
         .unwrap();
     resident.change(lock(key, 1)).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     assert_eq!(
         records::reconciled_audit(backend.store.as_ref(), key)
             .await
@@ -97,7 +97,7 @@ async fn an_unreadable_entry_of_the_order_stream_is_set_aside_and_others_continu
             .version,
         1
     );
-    let refused = resident.refused().await.unwrap();
+    let refused = resident.rejected_orders().await.unwrap();
     assert_eq!(
         (refused.len(), &*refused[0].order),
         (1, "of a later version")

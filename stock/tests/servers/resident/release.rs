@@ -21,7 +21,7 @@ async fn other_repositories_reject_changes_to_a_resident_record_until_its_releas
         let redis = RedisServer::start().await.unwrap();
         let resident = open(&backend, &redis, &sim_locks()).await;
         let key = records::make(resident.as_ref(), 10).await;
-        let before = Request::one(lock(key, 1)).id(RequestId::make());
+        let before = Request::one(lock(key, 1)).id(RequestId::generate());
         backend.row_lock().apply(before.clone()).await.unwrap();
         resident.change(lock(key, 3)).await.unwrap();
         for other in [backend.row_lock(), backend.redlocked(&sim_locks())] {
@@ -72,7 +72,7 @@ async fn releasing_a_resident_record_during_a_sale_loses_and_duplicates_no_order
         let resident = both[number % 2].clone();
         buyers.spawn(async move {
             for _ in 0..40 {
-                let request = Request::one(lock(key, 1)).id(RequestId::make());
+                let request = Request::one(lock(key, 1)).id(RequestId::generate());
                 resident.apply(request.clone()).await.unwrap();
                 assert!(resident.apply(request).await.unwrap().replayed);
             }
@@ -91,7 +91,7 @@ async fn releasing_a_resident_record_during_a_sale_loses_and_duplicates_no_order
         }
     }
     buyers.join_all().await;
-    both[0].settle(PATIENCE).await.unwrap();
+    both[0].wait_for_write_back(PATIENCE).await.unwrap();
     let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
     assert_eq!(
         (audit.record.version, audit.record.levels.locked()),
@@ -135,13 +135,13 @@ async fn stock_takes_and_mixed_batches_during_a_sale_lose_no_resident_order() {
         both[round % 2].apply(Request::batch(basket)).await.unwrap();
     }
     buyers.join_all().await;
-    both[0].settle(PATIENCE).await.unwrap();
+    both[0].wait_for_write_back(PATIENCE).await.unwrap();
     let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
     assert_eq!(
         (audit.record.levels.locked(), audit.record.levels.stock()),
         (320, 1_000)
     );
-    assert!(both[0].refused().await.unwrap().is_empty());
+    assert!(both[0].rejected_orders().await.unwrap().is_empty());
 }
 
 /// A stock-take waits so long for its lease that its mark expires, and a buyer makes the record
@@ -158,7 +158,7 @@ async fn an_order_that_is_accepted_during_a_slow_stock_take_can_be_paid() {
     let resident = resident.await.unwrap();
     let key = records::make(&resident, 10).await;
     resident.change(lock(key, 1)).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let other_client = locks_on(&nodes);
     let lease = other_client.lock(key.lock_key()).await.unwrap();
 

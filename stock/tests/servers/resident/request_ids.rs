@@ -21,8 +21,8 @@ async fn assert_refused(resident: &Resident, request: Request, code: &str) {
 
 /// The locked units in the database, when it has all orders.
 async fn locked(resident: &Resident, key: StockKey) -> u64 {
-    resident.settle(PATIENCE).await.unwrap();
-    assert_eq!(resident.refused().await.unwrap(), []);
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
+    assert_eq!(resident.rejected_orders().await.unwrap(), []);
     let audit = records::reconciled_audit(resident.store(), key).await;
     audit.record.levels.locked()
 }
@@ -47,7 +47,7 @@ async fn a_resident_order_is_checked_against_request_ids_only_the_database_has()
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let key = records::make(&resident, 10).await;
-    let id = RequestId::make();
+    let id = RequestId::generate();
     let first = request(&id, key, Operation::Lock, 2);
     backend.row_lock().apply(first.clone()).await.unwrap();
 
@@ -64,7 +64,7 @@ async fn a_request_with_the_id_of_an_order_queued_in_redis_is_a_conflict() {
     let sold = records::make(&resident, 10).await;
     let other = records::make(&resident, 10).await;
     for operation in [Operation::Add, Operation::Reset, Operation::Lock] {
-        let id = RequestId::make();
+        let id = RequestId::generate();
         resident
             .apply(request(&id, sold, Operation::Lock, 1))
             .await
@@ -81,7 +81,7 @@ async fn the_id_of_a_rejected_request_can_be_used_for_a_resident_order() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let key = records::make(&resident, 10).await;
-    let id = RequestId::make();
+    let id = RequestId::generate();
     let refused = request(&id, key, Operation::Unlock, 1);
     assert_refused(&resident, refused, "insufficient_locked").await;
     let order = resident.apply(request(&id, key, Operation::Lock, 1)).await;
@@ -101,7 +101,7 @@ async fn exactly_one_of_several_concurrent_requests_with_one_id_is_applied() {
     let keys = records::make_many(first.as_ref(), 3, 100).await;
     let mut orders = 0;
     for _ in 0..30 {
-        let id = RequestId::make();
+        let id = RequestId::generate();
         let outcomes: [_; 4] = tokio::join!(
             first.apply(request(&id, keys[0], Operation::Lock, 1)),
             second.apply(request(&id, keys[1], Operation::Lock, 1)),
@@ -130,7 +130,7 @@ async fn a_queued_order_keeps_its_units_if_a_row_lock_instance_reuses_its_id() {
     let resident = open_lagging(&backend, &redis).await;
     let sold = records::make(&resident, 1).await;
     let other = records::make(&resident, 1).await;
-    let id = RequestId::make();
+    let id = RequestId::generate();
     resident
         .apply(request(&id, sold, Operation::Lock, 1))
         .await

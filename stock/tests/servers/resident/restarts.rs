@@ -24,9 +24,9 @@ async fn a_redis_restart_without_data_loses_only_the_unwritten_resident_orders()
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 4)).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let kept_out = pause_sync(&redis).await;
-    let unwritten = Request::one(lock(key, 3)).id(RequestId::make());
+    let unwritten = Request::one(lock(key, 3)).id(RequestId::generate());
     resident.apply(unwritten.clone()).await.unwrap();
     redis.restart(Restart::Empty).await.unwrap();
     drop(kept_out);
@@ -42,7 +42,7 @@ async fn a_redis_restart_without_data_loses_only_the_unwritten_resident_orders()
         "insufficient_stock",
         "it was lost, so it is decided anew: {error:?}"
     );
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let record = records::reconciled_audit(backend.store.as_ref(), key)
         .await
         .record;
@@ -62,7 +62,7 @@ async fn a_redis_restart_with_its_data_loses_no_resident_order() {
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 4)).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let epoch = async || {
         backend
             .store
@@ -75,7 +75,7 @@ async fn a_redis_restart_with_its_data_loses_no_resident_order() {
     };
     let before = epoch().await;
     let kept_out = pause_sync(&redis).await;
-    let unwritten = Request::one(lock(key, 3)).id(RequestId::make());
+    let unwritten = Request::one(lock(key, 3)).id(RequestId::generate());
     let first = resident.apply(unwritten.clone()).await.unwrap();
     redis.restart(Restart::WithData).await.unwrap();
     drop(kept_out);
@@ -87,7 +87,7 @@ async fn a_redis_restart_with_its_data_loses_no_resident_order() {
     let after = resident.change(lock(key, 3)).await.unwrap();
     assert_eq!(after.levels.available(), 0);
     assert_ne!(epoch().await, before);
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let record = records::reconciled_audit(backend.store.as_ref(), key)
         .await
         .record;
@@ -109,15 +109,15 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 1)).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let kept_out = pause_sync(&redis).await;
-    let pending = Request::one(lock(key, 2)).id(RequestId::make());
+    let pending = Request::one(lock(key, 2)).id(RequestId::generate());
     let first = resident.apply(pending.clone()).await.unwrap();
     let backup = Backup::of(&redis).await;
     drop(kept_out);
-    let written = Request::one(lock(key, 3)).id(RequestId::make());
+    let written = Request::one(lock(key, 3)).id(RequestId::generate());
     let second = resident.apply(written.clone()).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
 
     backup.restore(&redis).await;
     let version = redis
@@ -137,10 +137,10 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
             (true, answer.records[0].levels)
         );
     }
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
     assert_eq!((audit.record.levels, audit.log.entries), (after.levels, 4));
-    assert!(resident.refused().await.unwrap().is_empty());
+    assert!(resident.rejected_orders().await.unwrap().is_empty());
     assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
 }
 
@@ -160,7 +160,7 @@ async fn orders_lost_by_redis_are_written_first_when_its_old_files_are_restored(
         let backup = Backup::of(&redis).await;
         redis.restart(Restart::Empty).await.unwrap();
         resident.change(lock(key, 3)).await.unwrap();
-        resident.settle(PATIENCE).await.unwrap();
+        resident.wait_for_write_back(PATIENCE).await.unwrap();
         if is_released {
             resident.release(key).await.unwrap();
         }
@@ -171,7 +171,7 @@ async fn orders_lost_by_redis_are_written_first_when_its_old_files_are_restored(
             6,
             "released: {is_released}"
         );
-        assert_eq!(resident.refused().await.unwrap(), []);
+        assert_eq!(resident.rejected_orders().await.unwrap(), []);
     }
 }
 

@@ -94,7 +94,7 @@ impl Side<'_> {
         };
         match self.repository.apply(request).await {
             Ok(answer) => Ok(answer.records.iter().map(told).collect()),
-            Err(RepositoryError::Rejected(Rejection::Refused { reason, .. })) => {
+            Err(RepositoryError::Rejected(Rejection::NotAllowed { reason, .. })) => {
                 Err(format!("{reason:?}"))
             }
             Err(RepositoryError::Invalid(invalid)) => Err(format!("{invalid:?}")),

@@ -45,7 +45,7 @@ async fn no_order_is_written_twice_if_the_sync_task_dies_after_its_commit() {
         let second = open(&backend, &redis, &locks_on(&nodes)).await;
         let after = second.change(lock(key, 1)).await.unwrap();
         assert_eq!(after.levels.locked(), 21);
-        second.settle(PATIENCE).await.unwrap();
+        second.wait_for_write_back(PATIENCE).await.unwrap();
         let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
         assert_eq!(
             (
@@ -74,7 +74,8 @@ async fn a_retried_resident_order_is_applied_once_even_if_redis_forgot_its_id() 
     ];
     let key = records::make(both[0].as_ref(), 10).await;
     both[0].change(lock(key, 1)).await.unwrap();
-    let request = Request::one(lock(key, 5).order(records::fresh_order())).id(RequestId::make());
+    let request =
+        Request::one(lock(key, 5).order(records::fresh_order())).id(RequestId::generate());
     let answer = both[0].apply(request.clone()).await.unwrap();
     for resident in [&both[0], &both[1]] {
         let again = resident.apply(request.clone()).await.unwrap();
@@ -94,15 +95,15 @@ async fn a_retried_resident_order_is_applied_once_even_if_redis_forgot_its_id() 
         .unwrap();
     // Only four units are left, so the order could not be placed again.
     assert!(both[1].apply(request).await.unwrap().replayed);
-    let small = Request::one(lock(key, 1)).id(RequestId::make());
+    let small = Request::one(lock(key, 1)).id(RequestId::generate());
     both[0].apply(small.clone()).await.unwrap();
-    both[0].settle(PATIENCE).await.unwrap();
+    both[0].wait_for_write_back(PATIENCE).await.unwrap();
     redis
         .command(&["DEL", "product_stock:resident:requests"])
         .await
         .unwrap();
     both[1].apply(small).await.unwrap();
-    both[1].settle(PATIENCE).await.unwrap();
+    both[1].wait_for_write_back(PATIENCE).await.unwrap();
     let record = records::reconciled_audit(backend.store.as_ref(), key)
         .await
         .record;
@@ -122,7 +123,7 @@ async fn units_freed_in_the_database_are_sold_even_if_redis_missed_the_change() 
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 10)).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let before = redis
         .command(&[
             "HMGET",
@@ -177,7 +178,7 @@ async fn reconcile_detects_values_changed_by_hand_in_redis_or_the_database() {
         "not resident yet"
     );
     resident.change(lock(key, 2)).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     let kept_out = pause_sync(&redis).await;
     resident.change(lock(key, 1)).await.unwrap();
     let agrees = async || {
@@ -231,7 +232,7 @@ async fn resident_orders_are_written_even_if_the_redis_user_may_not_publish() {
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 3)).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     assert_eq!(resident.get(key).await.unwrap().levels.locked(), 3);
 }
 

@@ -43,7 +43,7 @@ async fn the_rest_of_a_transaction_that_the_server_has_rolled_back_never_commits
     };
     survivor.rollback().await;
 
-    let id = RequestId::make();
+    let id = RequestId::generate();
     let changed = untouched.change(&records::lock(keys[2], 1), None, None, (&id, 0));
     let write = RowWrite::new(&untouched, changed.unwrap().row);
     victim.write(&[write]).await.unwrap();
@@ -128,7 +128,7 @@ pub(crate) async fn check_skipping(backend: &Backend) {
         .expect("these rows are free");
     let change = Change::new(keys[0], Operation::Lock, records::quantity(1));
     let changed = rows[0]
-        .change(&change, None, None, (&RequestId::make(), 0))
+        .change(&change, None, None, (&RequestId::generate(), 0))
         .unwrap();
     let write = [stock::internals::domain::RowWrite::new(
         &rows[0],

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use stock::domain::request::{Request, RequestId};
 use stock::internals::repository::{Engine, StockRepository};
-use stock::internals::settings::{LEASE, Settings};
-use stock::internals::store::{self, Access, LockNodes, StoreError, Writers};
+use stock::internals::settings::{DEFAULT_LEASE_TTL, Settings};
+use stock::internals::store::{self, LockNodes, Locking, StoreError, StoreOptions};
 use testkit::SqlServer;
 
 use crate::support::backends::{Backend, leased, sim_locks};
@@ -60,7 +60,7 @@ async fn confirmed_changes_survive_a_database_restart_with_unusual_server_defaul
             .unwrap();
     }
     // This statement has no explicit transaction.
-    let nodes = LockNodes::new(["redis://10.0.0.1"], LEASE);
+    let nodes = LockNodes::new(["redis://10.0.0.1"], DEFAULT_LEASE_TTL);
     assert_eq!(
         repositories[0]
             .store()
@@ -97,7 +97,7 @@ async fn a_retry_is_recognised_even_if_the_server_disables_unique_checks() {
     let [_, repository] = both(&backend.url).await;
     let key = records::make(repository.as_ref(), 10_000).await;
     let requests: Vec<_> = (0..3_000)
-        .map(|_| Request::one(lock(key, 1)).id(RequestId::make()))
+        .map(|_| Request::one(lock(key, 1)).id(RequestId::generate()))
         .collect();
     for answer in join_all(
         requests
@@ -213,14 +213,14 @@ async fn a_database_server_that_is_too_old_is_rejected_with_its_version() {
         .start()
         .await
         .unwrap();
-    for access in [
-        Access::default(),
-        Access {
-            writers: Writers::HoldLeases,
-            ..Access::default()
+    for store_options in [
+        StoreOptions::default(),
+        StoreOptions {
+            locking: Locking::Leases,
+            ..StoreOptions::default()
         },
     ] {
-        let error = store::open_with(&server.url("test").parse().unwrap(), access)
+        let error = store::open_with(&server.url("test").parse().unwrap(), store_options)
             .await
             .unwrap_err();
         assert!(

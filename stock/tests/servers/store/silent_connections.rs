@@ -1,6 +1,6 @@
 //! Connections that go silent without being closed.
 
-use stock::internals::store::{self, Access, StoreError};
+use stock::internals::store::{self, StoreError, StoreOptions};
 use testkit::{Mode, Proxy, eventually};
 
 use crate::support::backends::Backend;
@@ -15,11 +15,11 @@ async fn writes_work_again_after_the_only_connection_went_silent_on_its_way_to_t
     let (link, _) = backend.proxy().await;
     let front = Proxy::start(link.addr()).await;
     let url = backend.database().url_through(&front).parse().unwrap();
-    let access = Access {
+    let store_options = StoreOptions {
         connections: 2,
-        ..Access::default()
+        ..StoreOptions::default()
     };
-    let store = store::open_with(&url, access).await.unwrap();
+    let store = store::open_with(&url, store_options).await.unwrap();
     let write = async || -> Result<(), StoreError> {
         let mut transaction = store.begin().await?;
         transaction.lock_rows(&[key]).await?;

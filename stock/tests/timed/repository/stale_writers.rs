@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, Request};
 use stock::internals::repository::StockRepository;
-use stock::internals::settings::LEASE;
+use stock::internals::settings::DEFAULT_LEASE_TTL;
 use testkit::RedisServer;
 
 use crate::support::backends::Backend;
@@ -140,7 +140,7 @@ async fn a_paused_process_holding_row_locks_blocks_others_only_briefly_on_mariad
         holder,
         backend.row_lock(),
         (ROW_LOCK_WRITTEN, 2),
-        LEASE,
+        DEFAULT_LEASE_TTL,
     )
     .await;
 }

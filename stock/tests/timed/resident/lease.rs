@@ -23,7 +23,7 @@ async fn a_sync_task_that_fails_releases_its_lease() {
     let resident = open(&backend, &redis, &locks_on(&nodes)).await;
     let key = records::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 1)).await.unwrap();
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     assert!(
         !is_free(&locks_on(&nodes)).await,
         "it keeps the lease while all is well"
@@ -33,7 +33,7 @@ async fn a_sync_task_that_fails_releases_its_lease() {
     let others = locks_on(&nodes);
     eventually_within(Duration::from_secs(3), async || is_free(&others).await).await;
     fail::remove("resident-before-removal");
-    resident.settle(PATIENCE).await.unwrap();
+    resident.wait_for_write_back(PATIENCE).await.unwrap();
     assert_eq!(
         records::reconciled_audit(backend.store.as_ref(), key)
             .await

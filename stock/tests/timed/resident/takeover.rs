@@ -105,7 +105,7 @@ impl Scene {
             answered.len()
         );
         let resident = self.place.open().await;
-        resident.settle(PATIENCE).await.unwrap();
+        resident.wait_for_write_back(PATIENCE).await.unwrap();
         let audit = records::reconciled_audit(self.backend.store.as_ref(), self.key).await;
         let entries = usize::try_from(audit.log.entries).unwrap();
         assert_eq!(
@@ -136,7 +136,7 @@ impl Scene {
                 .unwrap()
                 .agrees()
         );
-        assert!(resident.refused().await.unwrap().is_empty());
+        assert!(resident.rejected_orders().await.unwrap().is_empty());
         resident.close(PATIENCE).await.unwrap();
     }
 

@@ -12,7 +12,7 @@ use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
 use super::{server, status, topology};
 use crate::store::db::commits::DataLossSignal;
 use crate::store::db::with_timeout;
-use crate::store::{Access, StoreError, Writers};
+use crate::store::{Locking, StoreError, StoreOptions};
 use crate::timing::{OWN_TRANSACTION_ROW_LOCK_TIMEOUT, SHARED_TRANSACTION_ROW_LOCK_TIMEOUT};
 
 /// How long to wait for a new connection, or for a free one from the pool.
@@ -33,11 +33,11 @@ impl PoolPurpose {
 
     /// The number of connections in this pool. Reads get half of the total, so that transactions
     /// waiting for row locks cannot use them all.
-    pub(super) fn pool_size(self, access: Access) -> u32 {
-        let half = access.connections / 2;
+    pub(super) fn pool_size(self, store_options: StoreOptions) -> u32 {
+        let half = store_options.connections / 2;
         match self {
             Self::Transactions => half.max(1),
-            Self::SingleStatements => (access.connections - half).max(1),
+            Self::SingleStatements => (store_options.connections - half).max(1),
         }
     }
 }
@@ -54,7 +54,7 @@ pub(super) enum AccessMode {
 /// The settings of a session.
 #[derive(Debug, Clone, Default)]
 pub(super) struct SessionSetup {
-    pub(super) access: Access,
+    pub(super) store_options: StoreOptions,
     pub(super) purpose: PoolPurpose,
     pub(super) mode: AccessMode,
     /// The host as written in the URL. It distinguishes a server from a copy of it, which reports
@@ -81,7 +81,7 @@ impl SessionSetup {
     /// is stopped in the middle of a transaction keeps its row locks only slightly longer than a
     /// lease.
     pub(super) fn idle_session_timeout(&self) -> Duration {
-        Duration::from_secs(self.access.lease.as_secs() + 1)
+        Duration::from_secs(self.store_options.lease.as_secs() + 1)
     }
 
     /// Sets each session variable that the statements rely on, because servers and URLs have
@@ -119,9 +119,9 @@ impl SessionSetup {
     }
 
     fn settings_sql(&self) -> String {
-        let lock_wait = match self.access.writers {
-            Writers::Queue => OWN_TRANSACTION_ROW_LOCK_TIMEOUT.as_secs(),
-            Writers::HoldLeases => SHARED_TRANSACTION_ROW_LOCK_TIMEOUT.as_secs(),
+        let lock_wait = match self.store_options.locking {
+            Locking::RowLocks => OWN_TRANSACTION_ROW_LOCK_TIMEOUT.as_secs(),
+            Locking::Leases => SHARED_TRANSACTION_ROW_LOCK_TIMEOUT.as_secs(),
         };
         let table_wait = OWN_TRANSACTION_ROW_LOCK_TIMEOUT.as_secs();
         let mode = match self.mode {

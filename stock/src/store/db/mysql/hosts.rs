@@ -26,7 +26,7 @@ use super::connect::AccessMode;
 use super::pool::HostPools;
 use crate::store::db::commits::{CommitTracker, DataLossSignal};
 use crate::store::db::url::{MySqlUrl, host_label};
-use crate::store::{Access, StoreError};
+use crate::store::{StoreError, StoreOptions};
 
 /// Tells the operator how to stop a host from taking writes.
 const DEMOTE_ADVICE: &str = "run `SET GLOBAL read_only = ON` there. Stop it instead if it is a \
@@ -48,7 +48,7 @@ impl HostFollower {
     /// Checks each host once. Fails if none can be used.
     pub(super) async fn open(
         url: &MySqlUrl,
-        access: Access,
+        store_options: StoreOptions,
         data_loss: DataLossSignal,
     ) -> Result<Self, StoreError> {
         let hosts = url.connect_options_per_host();
@@ -67,7 +67,7 @@ impl HostFollower {
         };
         let pools = PoolFactory {
             hosts,
-            access,
+            store_options,
             data_loss,
         };
         Ok(Self {
@@ -147,7 +147,7 @@ impl HostFollower {
 /// What is needed to open the pools of any host.
 struct PoolFactory {
     hosts: Vec<MySqlConnectOptions>,
-    access: Access,
+    store_options: StoreOptions,
     data_loss: DataLossSignal,
 }
 
@@ -183,7 +183,7 @@ impl PoolFactory {
         Ok(HostPools::new(
             options,
             status,
-            self.access,
+            self.store_options,
             mode,
             &self.data_loss,
         ))

@@ -16,7 +16,7 @@ use super::status::ServerStatus;
 use crate::store::db::commits::DataLossSignal;
 use crate::store::db::url::host_label;
 use crate::store::db::{DATABASE_RESPONSE_TIMEOUT, PING_TIMEOUT, with_timeout};
-use crate::store::{Access, StoreError};
+use crate::store::{StoreError, StoreOptions};
 
 /// A connection that was used this recently is handed out without a ping. If it turns out to be
 /// closed, the session replaces it.
@@ -44,7 +44,7 @@ impl HostPools {
     pub(super) fn new(
         options: &MySqlConnectOptions,
         status: &ServerStatus,
-        access: Access,
+        store_options: StoreOptions,
         mode: AccessMode,
         data_loss: &DataLossSignal,
     ) -> Self {
@@ -52,7 +52,7 @@ impl HostPools {
         let abandoned = CancellationToken::new();
         let [transactions, reads] = PoolPurpose::ALL.map(|purpose| {
             let setup = SessionSetup {
-                access,
+                store_options,
                 purpose,
                 mode,
                 host: host_label(options),
@@ -181,7 +181,7 @@ pub(super) fn new_pool(
     let last_release = LastEventTime::default();
     let last_failed_ping = LastEventTime::default();
     MySqlPoolOptions::new()
-        .max_connections(setup.purpose.pool_size(setup.access))
+        .max_connections(setup.purpose.pool_size(setup.store_options))
         .acquire_timeout(CONNECT_OR_ACQUIRE_TIMEOUT)
         // Close idle connections before the server's `wait_timeout` does.
         .idle_timeout(wait_timeout / 2)

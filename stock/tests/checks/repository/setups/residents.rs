@@ -66,6 +66,6 @@ impl<'a> Instances<'a> {
             let both = resident.reconcile(row.record.key).await.unwrap().unwrap();
             assert!(both.agrees(), "{both:?}");
         }
-        assert!(resident.refused().await.unwrap().is_empty());
+        assert!(resident.rejected_orders().await.unwrap().is_empty());
     }
 }

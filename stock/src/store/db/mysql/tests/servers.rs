@@ -11,11 +11,11 @@ use crate::domain::operation::{Quantity, StockKey};
 use crate::store::db::mysql::connect::SessionSetup;
 use crate::store::db::mysql::pool::{LastServerRejection, MAX_IDLE_WITHOUT_PING};
 use crate::store::db::mysql::*;
-use crate::store::{DatabaseUrl, Writers};
+use crate::store::{DatabaseUrl, Locking};
 
-fn writers(url: &MySqlUrl, access: Access) -> MySqlPool {
+fn writers(url: &MySqlUrl, store_options: StoreOptions) -> MySqlPool {
     let setup = SessionSetup {
-        access,
+        store_options,
         purpose: PoolPurpose::Transactions,
         ..SessionSetup::default()
     };
@@ -31,32 +31,33 @@ async fn mysql_write_sessions_get_their_timeouts_sql_mode_and_isolation_level() 
         panic!("it is MySQL")
     };
     let lease = Duration::from_secs(2);
-    for (access, silence, lock_wait) in [
-        (Access::default(), "11", "5"),
+    for (store_options, silence, lock_wait) in [
+        (StoreOptions::default(), "11", "5"),
         (
-            Access {
-                writers: Writers::HoldLeases,
-                ..Access::default()
+            StoreOptions {
+                locking: Locking::Leases,
+                ..StoreOptions::default()
             },
             "11",
             "1",
         ),
         (
-            Access {
+            StoreOptions {
                 lease,
-                ..Access::default()
+                ..StoreOptions::default()
             },
             "3",
             "5",
         ),
     ] {
-        let pool = writers(&url, access);
+        let pool = writers(&url, store_options);
         let mut session = pool.acquire().await.unwrap();
         let rows = session.fetch_all("SHOW SESSION VARIABLES").await.unwrap();
         let variables: HashMap<String, String> =
             rows.iter().map(|row| (row.get(0), row.get(1))).collect();
-        let is =
-            |name: &str, value: &str| assert_eq!(variables[name], value, "{name} of {access:?}");
+        let is = |name: &str, value: &str| {
+            assert_eq!(variables[name], value, "{name} of {store_options:?}")
+        };
         is("wait_timeout", silence);
         is("innodb_lock_wait_timeout", lock_wait);
         is("sql_mode", "STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION");
@@ -78,11 +79,11 @@ async fn the_mysql_pool_replaces_connections_that_all_broke_while_idle() {
         panic!("it is MySQL")
     };
     for is_in_use in [false, true] {
-        let access = Access {
+        let store_options = StoreOptions {
             lease: Duration::from_secs(4),
-            ..Access::default()
+            ..StoreOptions::default()
         };
-        let pool = writers(&url, access);
+        let pool = writers(&url, store_options);
         let idle_check = Instant::now() + pool.options().get_idle_timeout().unwrap();
         drop(tokio::try_join!(pool.acquire(), pool.acquire()).unwrap());
         eventually(async || pool.num_idle() == pool.size() as usize).await;
@@ -117,7 +118,9 @@ async fn a_move_to_another_host_with_the_same_server_name_is_a_setback() {
         let DatabaseUrl::MySql(url) = url.parse().unwrap() else {
             panic!("it is MySQL")
         };
-        let [writes, _] = open(&url, Access::default(), &data_loss).await.unwrap();
+        let [writes, _] = open(&url, StoreOptions::default(), &data_loss)
+            .await
+            .unwrap();
         writes.acquire().await.unwrap();
         assert_eq!(reports.has_changed().unwrap(), is_setback);
     }

@@ -10,7 +10,7 @@ use crate::domain::request::OrderId;
 /// Why a change is rejected. Nothing has changed, and the same change may be possible later.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages say it")]
-pub enum Refusal {
+pub enum RejectionReason {
     #[error(transparent)]
     Levels(#[from] LevelsError),
     #[error(
@@ -91,7 +91,7 @@ pub enum Refusal {
     LostUnknown { order_id: OrderId },
 }
 
-impl Refusal {
+impl RejectionReason {
     /// Returns the order, if the change was rejected because that order holds too few units.
     pub(crate) fn order_id(&self) -> Option<&OrderId> {
         match self {

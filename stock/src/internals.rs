@@ -62,9 +62,8 @@ pub mod settings {
 }
 
 pub mod store {
-    pub use crate::store::database::{
-        Creation, Locking, Store, StoreOptions, audit, open, open_with,
-    };
+    pub use crate::store::database::{Creation, Store, audit, open, open_with};
+    pub use crate::store::db::options::{Locking, StoreOptions};
     pub use crate::store::db::url::{DatabaseUrl, MySqlUrl, SqliteUrl};
     pub use crate::store::error::StoreError;
     pub use crate::store::lock_nodes::LockNodes;

@@ -44,14 +44,14 @@ mod shared_query;
 mod skus;
 mod taken_keys;
 pub(crate) mod transaction;
+mod watermark;
 
 pub(crate) use self::changeset::{LockedData, TransactionNeeds};
 #[cfg(feature = "service")]
 pub(crate) use self::database::open_for_reading;
-pub(crate) use self::database::{
-    Creation, DatabaseLock, Locking, Store, StoreOptions, audit, open, open_with,
-};
+pub(crate) use self::database::{Creation, Store, audit, open, open_with};
 pub(crate) use self::db::backup;
+pub(crate) use self::db::options::{Locking, StoreOptions};
 pub(crate) use self::db::url;
 pub(crate) use self::db::url::{DatabaseUrl, InvalidDatabaseUrl};
 pub(crate) use self::error::StoreError;
@@ -60,5 +60,4 @@ pub(crate) use self::page::Filter;
 pub use self::page::{MAX_PAGE, Page, PageSize};
 pub(crate) use self::records::writes::NewRecordRow;
 pub(crate) use self::records::{RecordSearch, RowLockWait, SkuPrefixSearch};
-pub(crate) use self::skus::SkuBinding;
 pub(crate) use self::transaction::Transaction;

@@ -5,6 +5,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use crate::domain::operation::Id;
+
 /// The longest SKU, in bytes.
 pub const MAX_SKU: usize = 128;
 
@@ -101,6 +103,13 @@ pub struct WithSku<T> {
     pub item: T,
     /// The variant's SKU, or `None` if it has none.
     pub sku: Option<Sku>,
+}
+
+/// A SKU and its variant.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SkuBinding {
+    pub(crate) sku: Sku,
+    pub(crate) variant_id: Id,
 }
 
 #[cfg(test)]

@@ -7,8 +7,7 @@ use super::create::retry_on_conflict;
 use super::error::{Error, ErrorKind};
 use crate::domain::note::Reason;
 use crate::domain::operation::{Id, StockKey};
-use crate::domain::sku::Sku;
-use crate::store::SkuBinding;
+use crate::domain::sku::{Sku, SkuBinding};
 
 /// The reason written to the log for each record that moves to another product.
 const REGROUP_LOG_REASON: &str = "regrouped";

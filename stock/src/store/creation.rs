@@ -2,7 +2,7 @@
 
 use super::conflict::ConflictCause;
 use super::records::writes::{self, NewRecordRow};
-use super::skus::{self, SkuBinding};
+use super::skus;
 use super::{Creation, Store, StoreError, Transaction};
 use crate::domain::levels::StockLevels;
 use crate::domain::log::LogEntry;
@@ -10,6 +10,7 @@ use crate::domain::note::Note;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::record::{RowWrite, StockRecord};
 use crate::domain::request::RequestId;
+use crate::domain::sku::SkuBinding;
 
 impl Store {
     /// Creates a record with all its units available. An existing record is left unchanged.

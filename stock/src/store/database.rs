@@ -3,30 +3,29 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
-use sqlx::Connection as _;
-use sqlx::mysql::MySqlConnection;
 use tokio::sync::{Mutex, watch};
 
 use super::db::commits::DataLossSignal;
+use super::db::lock::DatabaseLock;
 use super::db::mysql;
+use super::db::options::StoreOptions;
 use super::db::pool::Pool;
 use super::db::row::Row;
 #[cfg(feature = "service")]
 use super::db::sqlite;
 use super::db::statement::Statement;
-use super::feed::LogWatermark;
 use super::shared_query::SharedQuery;
-use super::{DatabaseUrl, Page, PageSize, SkuBinding, StoreError, Transaction};
+use super::watermark::LogWatermark;
+use super::{DatabaseUrl, Page, PageSize, StoreError, Transaction};
 use crate::domain::hold::Hold;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::Audit;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::{OrderId, Request};
-use crate::domain::sku::Sku;
-use crate::error_chain::chain;
+use crate::domain::sku::{Sku, SkuBinding};
 
 /// A database. If it stops responding, calls fail with [`StoreError::Unavailable`] after some
 /// seconds.
@@ -56,38 +55,6 @@ pub(super) struct SharedQueries {
     pub(super) holds_of_orders: SharedQuery<OrderId, Vec<HoldRow>>,
     pub(super) holds: SharedQuery<(u64, OrderId), HashMap<(u64, OrderId), Hold>>,
     pub(super) fence: SharedQuery<u64, ()>,
-}
-
-/// The settings of a database connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StoreOptions {
-    /// The longest lease that any instance takes; 10 seconds by default. If a process is stopped,
-    /// the server ends its transaction and unlocks its rows a second after that at the latest.
-    pub lease: Duration,
-    /// How writers are ordered. The default is row locks.
-    pub locking: Locking,
-    /// The maximum number of connections to a server; 32 by default.
-    pub connections: u32,
-}
-
-/// How writers are ordered. This decides how long they wait for a row.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Locking {
-    /// Writers use only row locks, so many of them may queue for a row.
-    RowLocks,
-    /// Writers hold leases. If a row is locked anyway, its writer either has no lease or has lost
-    /// it. Other writers wait only briefly for that row, because they have other rows to write.
-    Leases,
-}
-
-impl Default for StoreOptions {
-    fn default() -> Self {
-        Self {
-            lease: crate::timing::DEFAULT_LEASE_TTL,
-            locking: Locking::RowLocks,
-            connections: 32,
-        }
-    }
 }
 
 /// Opens a database. A missing SQLite file is created, but its tables are not: see
@@ -158,22 +125,6 @@ pub enum Creation {
     Created(StockRecord),
     /// The record existed, and is unchanged.
     Existing(StockRecord),
-}
-
-/// A lock that only one instance can hold at a time: see [`Store::expiry_lock`]. It is
-/// released when its connection closes, including on drop.
-#[derive(Debug)]
-pub struct DatabaseLock(pub(super) Option<MySqlConnection>);
-
-impl DatabaseLock {
-    /// Releases the lock.
-    pub async fn release(self) {
-        if let Some(connection) = self.0
-            && let Err(error) = connection.close().await
-        {
-            tracing::debug!(error = %chain(&error), "cannot close the connection that holds a database lock");
-        }
-    }
 }
 
 impl Store {
@@ -297,4 +248,10 @@ impl Store {
         self.reads.close().await;
         self.transactions.close().await;
     }
+}
+
+// These tests live inside the crate because they use private items. They need a database server.
+#[cfg(all(test, feature = "server-tests"))]
+mod tests {
+    mod servers;
 }

@@ -3,8 +3,10 @@
 pub(crate) mod backup;
 pub(super) mod commits;
 mod literals;
+pub(super) mod lock;
 pub(super) mod migrations;
 pub(super) mod mysql;
+pub(crate) mod options;
 pub(super) mod pool;
 pub(super) mod row;
 pub(super) mod session;

@@ -20,7 +20,6 @@ use super::{Store, StoreError};
 use crate::domain::log::LoggedEntry;
 
 pub(crate) use self::cursor::ChangeCursor;
-pub(super) use self::data_loss::LogWatermark;
 
 const MAX_ENTRIES_PER_RESPONSE: usize = 1_000;
 

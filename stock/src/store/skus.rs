@@ -12,7 +12,7 @@ use super::db::row::Row;
 use super::db::statement::{Hex, Sql, Statement, sorted_distinct, unhex};
 use super::{Store, StoreError, Transaction};
 use crate::domain::operation::Id;
-use crate::domain::sku::Sku;
+use crate::domain::sku::{Sku, SkuBinding};
 
 const INSERT_SKUS: Sql = Sql {
     mysql: concat!("INSERT INTO stock_skus (sku, variant_id)
@@ -63,13 +63,6 @@ const SELECT_ANY_FORMER_SKU: Sql = Sql {
     sqlite: concat!("SELECT variant_id
         FROM json_each(?) CROSS JOIN stock_former_skus ON sku = ", unhex!(sqlite, "value ->> 0"), " LIMIT 1"),
 };
-
-/// A SKU and its variant.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct SkuBinding {
-    pub(crate) sku: Sku,
-    pub(crate) variant_id: Id,
-}
 
 impl Store {
     /// Maps each known SKU, whether current or former, to its variant's current binding.

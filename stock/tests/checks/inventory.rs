@@ -67,7 +67,7 @@ pub(crate) async fn the_largest_ids_stay_exact(inventory: &Inventory) {
             [key]
         );
     }
-    reconciled_audit(instance_of(&inventory).store(), key).await;
+    reconciled_audit(instance_of(inventory).store(), key).await;
 }
 
 /// Several lines name one record, and only their order says which of them is refused.

@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use super::new_record::CheckedNewRecord;
 use crate::domain::operation::{Id, StockKey};
-use crate::domain::sku::Sku;
+use crate::domain::sku::{Sku, SkuBinding};
 use crate::inventory::error::{Error, ErrorKind};
-use crate::store::{SkuBinding, Store};
+use crate::store::Store;
 
 /// The bindings between SKUs and variants that a request needs, both stored and new.
 #[derive(Default)]

@@ -109,7 +109,7 @@ impl CommitTracker {
     }
 
     /// Returns the recent commits since the previous call.
-    pub(super) fn take_recent(&self) -> VecDeque<EntryId> {
+    pub(in crate::store) fn take_recent(&self) -> VecDeque<EntryId> {
         std::mem::take(&mut self.0.state.lock().recent)
     }
 }

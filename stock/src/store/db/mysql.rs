@@ -27,9 +27,10 @@ use self::pool::HostPools;
 use self::status::ServerStatus;
 use self::topology::Topology;
 use super::commits::{CommitTracker, DataLossSignal};
+use super::lock::DatabaseLock;
 use super::url::MySqlUrl;
 use super::{DATABASE_RESPONSE_TIMEOUT, PING_TIMEOUT, with_timeout};
-use crate::store::{DatabaseLock, StoreError, StoreOptions};
+use crate::store::{StoreError, StoreOptions};
 
 pub(in crate::store) use self::pool::Connections;
 pub(in crate::store) use self::server::durability_warnings;

@@ -15,6 +15,7 @@ use super::{ChangeCursor, FeedHead, read_sqlite_head};
 use crate::store::db::row::Row;
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement, micros};
+use crate::store::watermark::{EntryFingerprint, LogWatermark};
 use crate::store::{Store, StoreError, facts};
 
 /// How far the skipped number is, at least, above any known number. No log grows that much between
@@ -43,7 +44,7 @@ const SELECT_NEWEST_FINGERPRINT: Sql = select_fingerprint!("ORDER BY id DESC LIM
 
 const SELECT_FINGERPRINT_BY_ID: Sql = select_fingerprint!("WHERE id = ?");
 
-/// Every release raises `pruned_version` when it prunes. The value 0 also means that nothing was
+/// Pruning always raises `pruned_version`. The value 0 also means that nothing was
 /// pruned.
 const SELECT_RECORD_IF_VERSION_PRUNED: Sql = Sql::portable(
     "SELECT id FROM product_stocks WHERE id = ? AND pruned_version >= ? AND pruned_version > 0",
@@ -59,24 +60,6 @@ const INSERT_ENTRY_TO_RAISE_AUTO_INCREMENT: Sql = Sql::portable(
 );
 
 const DELETE_PLACEHOLDER_ENTRY: Sql = Sql::portable("DELETE FROM product_stock_logs WHERE id = ?");
-
-/// How far a process has seen the log.
-#[derive(Debug, Default)]
-pub(in crate::store) struct LogWatermark {
-    /// The largest number that a cursor can have.
-    number: u64,
-    /// The newest entry seen. It is kept even if the log becomes empty.
-    entry: Option<EntryFingerprint>,
-}
-
-/// The fields that distinguish a log entry from a different entry with the same id.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct EntryFingerprint {
-    id: u64,
-    stock_id: u64,
-    version: u64,
-    created_at: u64,
-}
 
 impl Store {
     /// Makes all cursors of the change feed invalid, after a restore that no instance has seen.

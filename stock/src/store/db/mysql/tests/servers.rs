@@ -1,4 +1,4 @@
-//! The settings of sessions, and what their commits show.
+//! The settings of sessions.
 
 use std::collections::HashMap;
 use std::time::Instant;
@@ -7,7 +7,6 @@ use sqlx::{AssertSqlSafe, Executor as _, Row as _};
 use testkit::{Proxy, SqlDatabase, eventually};
 use tokio::time::{sleep, sleep_until};
 
-use crate::domain::operation::{Quantity, StockKey};
 use crate::store::db::mysql::connect::SessionSetup;
 use crate::store::db::mysql::pool::{LastServerRejection, MAX_IDLE_WITHOUT_PING};
 use crate::store::db::mysql::*;
@@ -150,24 +149,4 @@ async fn a_cluster_that_rejects_get_lock_is_distinguished_from_other_sql_errors(
             "{text}"
         );
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_commit_with_a_log_entry_is_tracked_and_makes_a_trial_commit_unnecessary() {
-    let database = SqlDatabase::shared().await.unwrap();
-    let url = database.url().parse().unwrap();
-    let store = crate::store::open(&url).await.unwrap();
-    store.migrate().await.unwrap();
-    let commits = store.transactions.commit_tracker();
-    store.begin().await.unwrap().commit().await.unwrap();
-    assert!(commits.needs_trial_commit() && commits.take_recent().is_empty());
-
-    let key = StockKey::new(1, 0).unwrap();
-    let created = store.create(key.variant_id, key, Quantity::new(5).unwrap());
-    created.await.unwrap();
-    let logged = database.query("SELECT request_id FROM product_stock_logs");
-    let logged = logged.await.unwrap().remove(0).remove(0).unwrap();
-    let remembered = commits.take_recent().pop_back().unwrap();
-    assert_eq!(remembered.request_id.as_str(), logged);
-    assert!(!commits.needs_trial_commit());
 }

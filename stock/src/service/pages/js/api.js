@@ -29,7 +29,7 @@ export const TOKEN = "stock-token";
 const LITERALS = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
 
 /** An answer with a status other than 200. */
-export class RejectionReason extends Error {
+export class Refusal extends Error {
   /**
    * @param {number} status
    * @param {string} detail
@@ -63,7 +63,7 @@ export function parse(text) {
  * @param {string} path
  * @param {Record<string, Id>} query
  * @returns {Promise<T>}
- * @throws {RejectionReason}
+ * @throws {Refusal}
  */
 export async function get(path, query) {
   const search = new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)]));
@@ -71,7 +71,7 @@ export async function get(path, query) {
   const text = await answer.text();
   if (answer.ok) return parse(text);
   const isProblem = (answer.headers.get("content-type") || "").includes("json");
-  throw new RejectionReason(answer.status, isProblem ? parse(text).detail : `status ${answer.status}`);
+  throw new Refusal(answer.status, isProblem ? parse(text).detail : `status ${answer.status}`);
 }
 
 /**
@@ -79,5 +79,5 @@ export async function get(path, query) {
  * @returns {string}
  */
 export function explain(error) {
-  return error instanceof RejectionReason ? `The service rejected the request: ${error.message}` : "The service is not responding.";
+  return error instanceof Refusal ? `The service rejected the request: ${error.message}` : "The service is not responding.";
 }

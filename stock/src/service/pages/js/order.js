@@ -1,6 +1,6 @@
 // The view of an order: what has become of its units.
 
-import { RejectionReason, get } from "./api.js";
+import { Refusal, get } from "./api.js";
 import { el } from "./dom.js";
 import { PLACE, figure, localTime, panel, tiles } from "./parts.js";
 import { paged, table } from "./table.js";
@@ -79,7 +79,7 @@ export function linesTable(lines) {
 export async function orderView(id) {
   const title = `Order ${id}`;
   const order = await readOrder(id).catch((error) => {
-    if (error instanceof RejectionReason && error.status === 404) return null;
+    if (error instanceof Refusal && error.status === 404) return null;
     throw error;
   });
   if (!order) return { title, parts: [el("p", {}, "The database has no such order. Finished orders are pruned with the log.")] };

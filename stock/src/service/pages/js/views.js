@@ -1,6 +1,6 @@
 // Shows the view that the address names after its `#`. Without one, the page shows the control room.
 
-import { RejectionReason, explain } from "./api.js";
+import { Refusal, explain } from "./api.js";
 import { byId, el } from "./dom.js";
 import { orderView } from "./order.js";
 import { localTime } from "./parts.js";
@@ -44,7 +44,7 @@ function decoded(text) {
  * @returns {View | null} Null while the page asks for a token.
  */
 function failed(error) {
-  if (error instanceof RejectionReason && error.status === 401) return null;
+  if (error instanceof Refusal && error.status === 401) return null;
   return { title: "Failed to load this view", parts: [el("p", { class: "bad", role: "alert" }, explain(error))] };
 }
 

@@ -66,6 +66,16 @@ impl From<ConflictCause> for RepositoryError {
 }
 
 impl RepositoryError {
+    /// The id of the request, if its outcome is unknown.
+    pub(crate) fn request_id(&self) -> Option<&RequestId> {
+        match self {
+            Self::OutcomeUnknown { request_id, .. } | Self::ResidentUnknown { request_id, .. } => {
+                Some(request_id)
+            }
+            _ => None,
+        }
+    }
+
     /// The code of this error.
     #[must_use]
     pub fn code(&self) -> Code {

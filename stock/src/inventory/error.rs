@@ -9,7 +9,7 @@ use crate::domain::note::InvalidText;
 use crate::domain::operation::{Id, InvalidId, InvalidQuantity, StockKey};
 use crate::domain::plural::count_of;
 use crate::domain::record::StockRecord;
-use crate::domain::request::{InvalidRequest, OrderId};
+use crate::domain::request::{InvalidRequest, OrderId, RequestId};
 use crate::domain::sku::{InvalidSku, Sku};
 use crate::domain::unit_of_work::Rejection;
 use crate::engine::JobError;
@@ -19,7 +19,7 @@ use crate::store::StoreError;
 /// Why a call failed. Nothing has changed, unless the [`code`](Self::code) is `outcome_unknown`.
 ///
 /// A call may succeed later if the [status](Code::status) of its code is 503. Retry a change with
-/// its request id.
+/// its [request id](Self::request_id).
 #[derive(Debug, Clone)]
 pub struct Error {
     kind: Box<ErrorKind>,
@@ -124,6 +124,16 @@ impl Error {
                 | Rejection::Resident { key },
             )) => Some(*key),
             ErrorKind::AlreadyExists { record } => Some(record.key),
+            _ => None,
+        }
+    }
+
+    /// The id with which to retry the change, if its outcome is unknown. If the call had no id,
+    /// this is the one that was generated for it.
+    #[must_use]
+    pub fn request_id(&self) -> Option<&RequestId> {
+        match self.kind() {
+            ErrorKind::Repository(error) => error.request_id(),
             _ => None,
         }
     }

@@ -306,15 +306,11 @@ impl From<RepositoryError> for Problem {
             RepositoryError::LockContended { retry_after, .. } => Some(*retry_after),
             _ => (code.status() == 503).then_some(Duration::from_secs(1)),
         };
+        problem.body.request_id = error.request_id().map(RequestId::to_string);
         match error {
             RepositoryError::Rejected(
                 Rejection::NotAllowed { key, .. } | Rejection::NotFound { key },
             ) => problem.with_record(key),
-            RepositoryError::OutcomeUnknown { request_id, .. }
-            | RepositoryError::ResidentUnknown { request_id, .. } => {
-                problem.body.request_id = Some(request_id.to_string());
-                problem
-            }
             _ => problem,
         }
     }

@@ -141,3 +141,24 @@ async fn a_panic_in_a_transaction_fails_its_request_and_later_requests_succeed()
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_outcome_gives_the_generated_request_id_for_the_retry() {
+    own_process!();
+    let backend = Backend::sqlite().await;
+    let inventory = crate::support::inventory::open(&backend).await;
+    inventory.create("TEE", 10).await.unwrap();
+
+    once_at(CLAIMED, || panic!("as it was told to"));
+    let error = inventory.add("TEE", 5).await.unwrap_err();
+    assert_eq!(error.code(), "outcome_unknown", "{error:?}");
+    let id = error.request_id().unwrap().as_str();
+    assert!(error.to_string().contains(id), "{error}");
+
+    for _ in 0..2 {
+        inventory.add("TEE", 5).request_id(id).await.unwrap();
+    }
+    assert_eq!(inventory.get("TEE").await.unwrap().levels.stock(), 15);
+    let rejected = inventory.add("TEE", 6).request_id(id).await.unwrap_err();
+    assert_eq!(rejected.request_id(), None);
+}

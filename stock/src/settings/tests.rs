@@ -159,7 +159,7 @@ fn an_invalid_setting_error_names_the_variable_the_value_and_the_allowed_values(
 #[test]
 fn secrets_never_appear_in_settings_errors_debug_output_or_config_listing() {
     let command =
-        <Settings as clap::Args>::augment_args(clap::Command::new("")).no_binary_name(true);
+        <ServiceSettings as clap::Args>::augment_args(clap::Command::new("")).no_binary_name(true);
     for mark in ' '..='~' {
         let secret = format!("hush{mark}cret");
         let encoded: String = secret.bytes().map(|byte| format!("%{byte:02X}")).collect();

@@ -30,7 +30,7 @@ const DISK_FULL_STATUS_TTL: Duration = Duration::from_secs(120);
 pub(in crate::store) struct EntryId {
     pub(super) stock_id: u64,
     pub(super) version: u64,
-    pub(super) request_id: RequestId,
+    pub(in crate::store) request_id: RequestId,
 }
 
 impl From<&LogEntry> for EntryId {

@@ -179,7 +179,7 @@ async fn order_line_totals_stay_unknown_after_an_older_release_writes_the_hold(b
     // All three locked units of A count, and the one of B.
     let next = inventory.order("2");
     let next = |limit| next.lock([Line::new("B", 1).limit(limit)]).customer("ann");
-    assert_eq!(next(4).await.unwrap_err().code(), "insufficient_stock");
+    assert_eq!(next(4).await.unwrap_err().code(), "limit_exceeded");
     next(5).await.unwrap();
 }
 

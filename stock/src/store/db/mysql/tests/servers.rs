@@ -55,7 +55,7 @@ async fn mysql_write_sessions_get_their_timeouts_sql_mode_and_isolation_level() 
         let variables: HashMap<String, String> =
             rows.iter().map(|row| (row.get(0), row.get(1))).collect();
         let is = |name: &str, value: &str| {
-            assert_eq!(variables[name], value, "{name} of {store_options:?}")
+            assert_eq!(variables[name], value, "{name} of {store_options:?}");
         };
         is("wait_timeout", silence);
         is("innodb_lock_wait_timeout", lock_wait);

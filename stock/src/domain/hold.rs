@@ -104,8 +104,8 @@ impl Hold {
     }
 
     /// Returns the request that unlocks the expired units. It is applied only once, even if several
-    /// instances send it. If the hold has changed meanwhile, it is rejected with
-    /// [`RejectionReason::HoldChanged`]. Returns `None` for a hold that does not expire.
+    /// instances send it. If the hold has changed meanwhile, it is rejected. Returns `None` for a
+    /// hold that does not expire.
     #[must_use]
     pub fn expire(&self) -> Option<Request> {
         Self::request_to_expire_all(std::slice::from_ref(self))

@@ -1,6 +1,5 @@
 //! Requests for whole orders: lock its lines, or move what it holds.
 //!
-//! [`StockRepository::apply_order`](crate::repository::StockRepository::apply_order) applies them.
 //! While the rows are locked, each request is translated into the seven basic operations, and those
 //! are what the log records.
 

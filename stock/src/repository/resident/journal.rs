@@ -67,8 +67,8 @@ pub(super) async fn migrate_to_database(
     redis.query(cmd("UNLINK").arg(&rest)).await
 }
 
-/// Stops any instance of the first release from selling its records. If the upgrade is rolled back,
-/// that release loads the records again.
+/// Closes the journal's records before it is drained. An instance that was left running by mistake
+/// can then no longer confirm an order, which would be lost with the journal.
 async fn stop_sales_of_first_release(redis: &ResidentRedis) -> Result<(), RepositoryError> {
     let records: Vec<String> = redis
         .query(cmd("SMEMBERS").arg(resident_key("records")))

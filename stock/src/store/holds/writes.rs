@@ -4,8 +4,8 @@
 //! Holds that were last written by version 0.1.0 have a newer `updated_at`, or no `counted_at`, so
 //! their totals are unknown.
 //!
-//! On SQLite two writes can fall into the same millisecond. So a write that keeps the totals
-//! appends three zeros to its timestamps: `12:00:00.123000` differs from a stored `12:00:00.123`.
+//! On SQLite the two are compared as text. A write that keeps the totals appends three zeros to its
+//! timestamps, as in `12:00:00.123000`, and stored holds without totals have none.
 
 use std::collections::BTreeMap;
 

@@ -232,7 +232,7 @@ async fn the_demo_rejects_invalid_settings_and_shows_the_allowed_values() {
         (
             &["--repository", "hope"],
             &[],
-            &["--repository", "'hope'", "row-lock, redlock, resident"],
+            &["--repository", "'hope'", "row-lock, redlock or resident"],
         ),
         (
             &[],

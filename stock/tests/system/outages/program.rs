@@ -34,7 +34,7 @@ async fn hold_expiry_logs_a_database_outage_once_and_its_recovery_once() {
     let settings = [
         ("DATABASE_URL", &*backend.url),
         ("STOCK_REPOSITORY", "row-lock"),
-        ("RUST_LOG", "stock::internals::expiry=info"),
+        ("RUST_LOG", "stock::expiry=info"),
     ];
     let service = Service::start(&settings).await;
     let (failed, done) = (

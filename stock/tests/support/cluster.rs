@@ -25,7 +25,7 @@ pub(crate) enum Kind {
 
 /// Running servers, with the database `stock` and its user.
 pub(crate) struct Cluster {
-    kind: Kind,
+    pub(crate) kind: Kind,
     /// In the order of the URL.
     pub(crate) servers: Vec<SqlServer>,
 }

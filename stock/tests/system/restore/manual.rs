@@ -51,7 +51,7 @@ impl Operator {
         cluster::run(server, &deploying.in_language("sql").next().unwrap().text).await;
         let mut operator = Self::of(server);
         if operator.query("SELECT @@log_bin").await == [["0"]] {
-            operator.backup = operator.backup.replace("--master-data=2", "");
+            operator.backup = operator.backup.replace("--flush-logs --master-data=2", "");
         }
         operator
     }
@@ -75,6 +75,13 @@ impl Operator {
     /// Adds the host `old`.
     pub(super) fn with_old_server(mut self, server: &SqlServer) -> Self {
         self.clients += &shell_function_for("old", server);
+        self
+    }
+
+    /// Lets `mysql` read what another Galera node has just committed.
+    pub(super) fn with_causal_reads(mut self) -> Self {
+        self.clients +=
+            r#"mysql() { on_db mysql --init-command='SET wsrep_sync_wait = 15' "${@:2}"; }"#;
         self
     }
 

@@ -169,6 +169,9 @@ async fn assert_replay_works(server: &SqlServer, new_server: &SqlServer) {
 async fn assert_replay_reaches_every_server(cluster: &Cluster, index: usize) {
     let server = &cluster.servers[index];
     let mut operator = Operator::of(server);
+    if cluster.kind == Kind::Galera {
+        operator = operator.with_causal_reads();
+    }
     operator.url = cluster.url();
     let _copier = start_copier(&operator, server.addr());
     assert_damage_is_undone(&operator).await;
@@ -204,6 +207,43 @@ mod pair {
         cluster::run(&pair.servers[1], "SET GLOBAL gtid_strict_mode = ON").await;
         assert_replay_reaches_every_server(&pair, 0).await;
     }
+
+    /// Such a commit is in the primary's log, but not yet in its tables. Soon after a new file of
+    /// the log has begun, MariaDB reports a position beyond it to a dump that takes no lock.
+    #[tokio::test]
+    async fn a_commit_that_waits_for_the_replica_as_the_dump_begins_is_restored() {
+        let pair = Cluster::start(Kind::Pair).await;
+        let [primary, replica] = [&pair.servers[0], &pair.servers[1]];
+        let operator = Operator::of(primary);
+        let _copier = start_copier(&operator, primary.addr());
+        let import = r"printf 'sku,stock\nTEE,5' | stock import - --apply";
+        operator.run(import).await;
+        cluster::run(replica, "STOP SLAVE IO_THREAD").await;
+
+        let commit_then_dump = r#"mysqldump() {
+            on_db mysql stock --execute='UPDATE product_stocks SET product_id = 7' >&2 &
+            waiting="SHOW STATUS LIKE 'Rpl_semi_sync_master_wait_sessions'"
+            until on_db mysql --execute="$waiting" | grep -q 1; do kill -0 $! || return; done
+            on_db mysqldump "${@:2}"
+        }"#;
+        let backup = format!("{commit_then_dump}\n{} && wait $!", operator.backup.trim());
+        let resume_replica = async {
+            let blocked = "SELECT 1 FROM information_schema.processlist
+                WHERE state = 'Waiting for backup lock'";
+            eventually(async || {
+                operator.backup_file().exists() || !operator.query(blocked).await.is_empty()
+            })
+            .await;
+            cluster::run(replica, "START SLAVE IO_THREAD").await;
+        };
+        tokio::join!(operator.run(&backup), resume_replica);
+
+        let checksums = operator.query(&checksum_statement(&operator).await).await;
+        let newest_copy = until_copied(&operator).await;
+        let last_file = fetch_log(&operator, &newest_copy).await;
+        restore(&operator, last_file, None).await;
+        assert_checksums(&operator, &checksums).await;
+    }
 }
 
 mod galera {
@@ -212,10 +252,6 @@ mod galera {
     #[tokio::test]
     async fn a_node_that_took_no_orders_has_the_log_that_restores_the_cluster() {
         let cluster = Cluster::start(Kind::Galera).await;
-        for node in &cluster.servers {
-            // Lets the operator read what another node has just committed.
-            cluster::run(node, "SET GLOBAL wsrep_sync_wait = 15").await;
-        }
         assert_replay_reaches_every_server(&cluster, 1).await;
     }
 }

@@ -24,7 +24,7 @@ use super::{Answer, Rejection, RejectionWithLine};
 #[derive(Debug, Clone, Default)]
 pub struct UnitOfWork {
     state: State,
-    /// The entries that were in the log already, followed by those of the new changes.
+    /// The entries that were read from the log, followed by the new ones.
     entries: Vec<LogEntry>,
     first_new_entry: usize,
     /// The range in `entries` that belongs to each applied request.

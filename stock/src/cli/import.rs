@@ -37,9 +37,9 @@ pub(crate) struct Import {
     skip_invalid: bool,
     #[command(flatten)]
     options: Options,
-    /// File encoding if not UTF-8 or UTF-16, such as windows-1252.
-    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
-    encoding: Option<&'static Encoding>,
+    /// The file's encoding, such as windows-1252. A byte order mark overrides it.
+    #[arg(long, value_name = "NAME", default_value = "utf-8", value_parser = parse_encoding)]
+    encoding: &'static Encoding,
     /// Start at this line, to resume an interrupted import.
     #[arg(long, value_name = "LINE", default_value_t = 1, value_parser = parse_line_number, conflicts_with = "add")]
     from_line: u64,

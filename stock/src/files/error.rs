@@ -13,13 +13,6 @@ pub(crate) enum FileError {
     Empty,
     #[error("the file is {0}; save it as CSV in UTF-8")]
     NotCsv(&'static str),
-    #[error("the text is UTF-8, not {0}; leave out --encoding")]
-    IsUtf8(&'static str),
-    #[error(
-        "line {line}: the text is not {encoding}; save the file as CSV in UTF-8, or name its \
-         encoding, such as --encoding windows-1252"
-    )]
-    Encoding { line: u64, encoding: &'static str },
     #[error("line {line}: the row is longer than {limit} bytes")]
     LongRow { line: u64, limit: usize },
     #[error(

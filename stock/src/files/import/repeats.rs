@@ -388,8 +388,11 @@ mod tests {
 
     #[test]
     fn an_import_sums_the_rows_of_a_sku_that_another_import_creates_meanwhile() {
-        let source =
-            RereadableFile::copy_to_temp_file("sku,qty\nMUG,5\nMUG,7\n".as_bytes(), None).unwrap();
+        let source = RereadableFile::copy_to_temp_file(
+            "sku,qty\nMUG,5\nMUG,7\n".as_bytes(),
+            encoding_rs::UTF_8,
+        )
+        .unwrap();
         let mut options = Options::default();
         options.add = Reference::new("7").ok();
         let file = StockFile::new(source, &options).unwrap();

@@ -96,7 +96,7 @@ async fn apply_like_dry_run(
     flags: &str,
     batch_size: usize,
 ) -> Vec<RowProblem> {
-    let source = RereadableFile::copy_to_temp_file(text.as_bytes(), None).unwrap();
+    let source = RereadableFile::copy_to_temp_file(text.as_bytes(), encoding_rs::UTF_8).unwrap();
     let options = Flags::parse_from(["import"].into_iter().chain(flags.split(' '))).options;
     let file = StockFile::new(source, &options).unwrap();
     let survey = FirstPassFindings::run(inventory, &file, 1, || ())

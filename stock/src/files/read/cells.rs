@@ -19,6 +19,7 @@ use super::number::{
 use super::options::Negative;
 use super::rows::{QuantityCell, RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
+use super::source::ENCODING_ADVICE;
 use super::sums::{self, RowsAbove};
 use super::table::{QuoteIssue, TextRow};
 use crate::domain::operation::{Id, Quantity};
@@ -145,7 +146,7 @@ impl<'a> RowCells<'a> {
     pub(super) fn unnumbered_warehouse(&self) -> Option<&str> {
         let text = self.text(self.position(ColumnRole::Warehouse));
         let is_unnumbered = self.check_cells_match_columns().is_ok() && self.is_unnumbered(text);
-        is_unnumbered.then_some(text)
+        (is_unnumbered && !text.contains(char::REPLACEMENT_CHARACTER)).then_some(text)
     }
 
     /// Whether a row without a readable name may be meant for a record.
@@ -422,9 +423,14 @@ impl<'a> RowCells<'a> {
         cell.copied().unwrap_or_default()
     }
 
+    /// Makes a message about a cell. If the cell is garbled, that is the cause.
     fn cell_problem(&self, position: Option<usize>, cause: impl Display) -> RowProblem {
-        self.columns
-            .cell_problem(self.line, position, self.text(position), cause)
+        let text = self.text(position);
+        if text.contains(char::REPLACEMENT_CHARACTER) {
+            let cause = format_args!("the cell has bytes that cannot be read; {ENCODING_ADVICE}");
+            return self.columns.cell_problem(self.line, position, text, cause);
+        }
+        self.columns.cell_problem(self.line, position, text, cause)
     }
 
     fn row_problem(&self, cause: impl Display) -> RowProblem {

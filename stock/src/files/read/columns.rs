@@ -45,6 +45,8 @@ pub(super) struct HeaderMismatch {
     pub(super) is_data: bool,
     /// Whether the row contains a number, and its only known headers may also be values.
     pub(super) may_be_data: bool,
+    /// Whether the row has characters that suggest another encoding.
+    pub(super) is_garbled: bool,
 }
 
 /// The headers of a file, and the position of each role.
@@ -408,6 +410,7 @@ impl Columns {
             listed: listed.join(", "),
             is_data: known == 0 && has_number,
             may_be_data: has_number && known <= value_like,
+            is_garbled: headers.iter().any(|cell| cell.contains(['\0', '\u{FFFD}'])),
         }
     }
 }

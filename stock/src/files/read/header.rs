@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::columns::{ColumnRole, Columns, HeaderMismatch};
 use super::number::{is_number, may_be_units};
 use super::options::Options;
-use super::source::RereadableFile;
+use super::source::{ENCODING_ADVICE, RereadableFile};
 use super::table::TextRowReader;
 use crate::files::error::FileError;
 use crate::files::quoting::quoted;
@@ -115,7 +115,9 @@ impl RejectedHeader {
     fn into_error(self) -> FileError {
         let HeaderMismatch { cause, listed, .. } = self.mismatch;
         // Do not advise `--column` for a row of data, because that row would not be imported.
-        let cause = if self.mismatch.is_data {
+        let cause = if self.mismatch.is_garbled {
+            format!("{cause}. If the line is garbled, {ENCODING_ADVICE} or utf-16le")
+        } else if self.mismatch.is_data {
             let delimiter = match self.delimiter {
                 _ if self.mismatch.cells == 1 => ",".to_owned(),
                 '\t' => "<tab>".to_owned(),

@@ -4,8 +4,6 @@
 use std::collections::VecDeque;
 use std::io::{self, BufRead as _, BufReader};
 
-use encoding_rs::{Encoding, UTF_8};
-
 use super::source::{RereadableFile, Utf8Reader};
 use crate::files::error::FileError;
 
@@ -21,7 +19,6 @@ const BYTE_ORDER_MARK: char = '\u{FEFF}';
 #[derive(Debug)]
 pub(super) struct LineReader {
     text: BufReader<Utf8Reader>,
-    encoding: &'static Encoding,
     /// The lookahead buffer, starting with the next line.
     ahead: VecDeque<String>,
     /// The number of the next line, counted from 1.
@@ -35,7 +32,6 @@ impl LineReader {
     pub(super) fn new(source: &RereadableFile) -> io::Result<Self> {
         Ok(Self {
             text: BufReader::new(source.utf8_reader_from_start()?),
-            encoding: source.encoding(),
             ahead: VecDeque::new(),
             number: 1,
             is_after_return: false,
@@ -55,7 +51,7 @@ impl LineReader {
             let Some(bytes) = self.read_line(number)? else {
                 return Ok(None);
             };
-            let line = self.decode_line(&bytes, number)?;
+            let line = String::from_utf8_lossy(&bytes);
             // Strip a byte order mark from every line, because concatenated files have one at the
             // start of each part.
             let line = line.trim_start_matches(BYTE_ORDER_MARK);
@@ -97,17 +93,5 @@ impl LineReader {
                 return Ok(Some(line));
             }
         }
-    }
-
-    fn decode_line<'a>(&self, bytes: &'a [u8], number: u64) -> Result<&'a str, FileError> {
-        // Reject a decoded line that contains U+FFFD, because the decoder puts that character in
-        // place of bytes that it cannot read.
-        let is_intact =
-            |text: &&str| self.encoding == UTF_8 || !text.contains(char::REPLACEMENT_CHARACTER);
-        let text = str::from_utf8(bytes).ok().filter(is_intact);
-        text.ok_or(FileError::Encoding {
-            line: number,
-            encoding: self.encoding.name(),
-        })
     }
 }

@@ -45,7 +45,8 @@ pub(super) fn unescape_sku(cell: &str) -> Result<&str, String> {
     let escaped = cell
         .strip_prefix('\'')
         .filter(|text| is_leading_apostrophe_an_escape(text));
-    if let Some(sku) = escaped.or_else(|| formula_text(cell)) {
+    let formula = || formula_text(cell).filter(|text| !text.contains(char::REPLACEMENT_CHARACTER));
+    if let Some(sku) = escaped.or_else(formula) {
         return Ok(sku);
     }
     match describe_spreadsheet_artifact(cell) {
@@ -70,6 +71,8 @@ fn describe_spreadsheet_artifact(text: &str) -> Option<&'static str> {
         Some("a spreadsheet has rounded this number; format the column as text, and enter it again")
     } else if FORMULA_ERRORS.contains(&text) {
         Some("the cell holds a formula error")
+    } else if text.contains(char::REPLACEMENT_CHARACTER) {
+        Some("the cell is garbled")
     } else if sums::is_totals_label(text) {
         Some("the cell looks like the label of a totals row")
     } else {
@@ -117,6 +120,7 @@ mod tests {
             ("'007", "''007"),
             ("1E+5", "'1E+5"),
             ("Total", "'Total"),
+            ("K\u{FFFD}SE", "'K\u{FFFD}SE"),
         ] {
             assert_eq!(escape_sku(sku), cell);
             assert_eq!(unescape_sku(cell), Ok(sku));

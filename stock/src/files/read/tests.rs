@@ -1,6 +1,6 @@
 //! Files as people save them give the rows of the clean file, or a message with line and cause.
 
-use encoding_rs::{Encoding, WINDOWS_1252};
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
 use super::file::StockFile;
 use super::options::Options;
@@ -33,7 +33,7 @@ const FIXTURES: [(&str, &str); 6] = [
 /// The rows with a quantity, or the first message.
 fn read_as(
     bytes: &[u8],
-    encoding: Option<&'static Encoding>,
+    encoding: &'static Encoding,
     columns: &[&str],
 ) -> Result<Vec<Row>, String> {
     let mut warehouses = vec!["Main Street=0".parse().unwrap(), "Depot=2".parse().unwrap()];
@@ -61,7 +61,7 @@ fn read_as(
 }
 
 fn read(bytes: impl AsRef<[u8]>) -> Result<Vec<Row>, String> {
-    read_as(bytes.as_ref(), None, &[])
+    read_as(bytes.as_ref(), UTF_8, &[])
 }
 
 fn without_lines(rows: Result<Vec<Row>, String>) -> Result<Vec<Row>, String> {
@@ -82,7 +82,7 @@ fn assert_says(outcome: Result<Vec<Row>, String>, start: &str, cause: &str) {
 
 /// Writes a fixture again, with other cells between other delimiters.
 fn saved(fixture: &str, delimiter: &str, cell: impl Fn(&str) -> String) -> String {
-    let source = RereadableFile::copy_to_temp_file(fixture.as_bytes(), None).unwrap();
+    let source = RereadableFile::copy_to_temp_file(fixture.as_bytes(), UTF_8).unwrap();
     let (mut table, mut text) = (
         TextRowReader::new(&source, ',', None).unwrap(),
         String::new(),
@@ -155,15 +155,16 @@ fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
     text.encode_utf16().flat_map(bytes).collect()
 }
 
-fn encodings(text: &str) -> [Vec<u8>; 6] {
+/// The text in several encodings, each with the one to name. A byte order mark overrides that.
+fn encodings(text: &str) -> [(Vec<u8>, &'static Encoding); 6] {
     let marked = format!("\u{FEFF}{text}");
     [
-        utf16(text, u16::to_le_bytes),
-        utf16(text, u16::to_be_bytes),
-        utf16(&marked, u16::to_le_bytes),
-        utf16(&marked, u16::to_be_bytes),
-        text.into(),
-        marked.into(),
+        (utf16(text, u16::to_le_bytes), UTF_16LE),
+        (utf16(text, u16::to_be_bytes), UTF_16BE),
+        (utf16(&marked, u16::to_le_bytes), UTF_8),
+        (utf16(&marked, u16::to_be_bytes), UTF_8),
+        (text.into(), UTF_8),
+        (marked.into(), WINDOWS_1252),
     ]
 }
 
@@ -174,15 +175,13 @@ fn csv_import_reads_the_same_rows_in_any_encoding_delimiter_and_quoting() {
         assert!(clean.as_ref().unwrap().len() >= 3, "{name}");
         for (index, form) in forms(fixture).iter().enumerate() {
             let text = form.replace('\n', ["\n", "\r\n", "\r", "\r\r\n"][index % 4]);
-            for bytes in encodings(&text) {
-                assert_eq!(without_lines(read(&bytes)), clean, "{name}: {text:?}");
+            for (bytes, encoding) in encodings(&text) {
+                let rows = read_as(&bytes, encoding, &[]);
+                assert_eq!(without_lines(rows), clean, "{name}: {text:?}");
             }
         }
         let windows = WINDOWS_1252.encode(fixture).0;
-        assert_eq!(
-            without_lines(read_as(&windows, Some(WINDOWS_1252), &[])),
-            clean
-        );
+        assert_eq!(without_lines(read_as(&windows, WINDOWS_1252, &[])), clean);
     }
 }
 
@@ -214,17 +213,34 @@ fn csv_import_errors_name_the_line_and_the_cause_of_an_invalid_cell() {
             &line,
             "--encoding windows-1252",
         );
-        let wrongly_named = read_as(fixture.as_bytes(), Some(WINDOWS_1252), &[]);
-        assert_says(wrongly_named, "the text is UTF-8", "leave out --encoding");
     }
+}
+
+#[test]
+fn csv_import_needs_the_encoding_only_for_the_cells_that_it_reads() {
+    let saved = |text| WINDOWS_1252.encode(text).0;
+    let unread = read(saved("sku,Größe,qty\nMUG,Café,5\nMÜSLI,,\n"));
+    assert_eq!(unread.unwrap(), read("sku,qty\nMUG,5\n").unwrap());
+    for (text, start) in [
+        ("sku,qty\nMÜSLI,5", "line 2, column `sku`"),
+        ("sku,qty\n=\"MÜSLI\",5", "line 2, column `sku`"),
+        ("sku,qty\nMUG,1\u{A0}200", "line 2, column `qty`"),
+        ("sku,location,qty\nMUG,Köln,5", "line 2, column `location`"),
+        ("sku,Gezählt\nMUG,5", "line 1"),
+    ] {
+        assert_says(read(saved(text)), start, "--encoding windows-1252");
+    }
+    let unmarked = utf16("sku,qty\nMUG,5\n", u16::to_le_bytes);
+    assert_says(read(unmarked), "line 1", "utf-16le");
 }
 
 #[test]
 fn csv_line_numbers_count_blank_lines_and_line_breaks_inside_cells() {
     let text = "Title\n\nsku,note,stock\n\nA,\"two\nlines\",1\n,,\n\nB,,2\nC,,3";
     for end in ["\n", "\r\n", "\r"] {
-        for bytes in encodings(&text.replace('\n', end)) {
-            let lines: Vec<_> = read(bytes).unwrap().iter().map(|row| row.line).collect();
+        for (bytes, encoding) in encodings(&text.replace('\n', end)) {
+            let rows = read_as(&bytes, encoding, &[]).unwrap();
+            let lines: Vec<_> = rows.iter().map(|row| row.line).collect();
             assert_eq!(lines, [5, 9, 10], "{end:?}");
         }
     }
@@ -276,7 +292,7 @@ fn malformed_csv_rows_are_rejected_with_their_line_and_cause() {
     assert_says(read(endless), "line 2", "the row is longer than");
     let mut cut = utf16("\u{FEFF}sku,stock\nA,10", u16::to_le_bytes);
     cut.pop();
-    assert_says(read(cut), "line 2", "the text is not UTF-16LE");
+    assert_says(read(cut), "line 2", "bytes that cannot be read");
 }
 
 #[test]
@@ -309,12 +325,12 @@ fn workbooks_empty_files_and_unusable_csv_headers_are_rejected_with_the_cause() 
 fn explicit_column_mappings_override_the_detected_csv_columns() {
     let text = "Nr.;SKU;Location;Stock;Bestand\n7;A;shelf 3;1;2\n".as_bytes();
     let named = ["sku=nr", "quantity=BESTAND", "warehouse="];
-    assert_eq!(read_as(text, None, &named), read("sku,stock\n7,2\n"));
-    let missing = read_as(text, None, &["quantity=Menge"]);
+    assert_eq!(read_as(text, UTF_8, &named), read("sku,stock\n7,2\n"));
+    let missing = read_as(text, UTF_8, &["quantity=Menge"]);
     assert_says(missing, "line 1: there is no column `Menge`", "`Bestand`");
     let export = b"sku,stock,counted\nA,4,\n";
     assert_eq!(
-        read_as(export, None, &["quantity=stock"]),
+        read_as(export, UTF_8, &["quantity=stock"]),
         read("sku,stock\nA,4\n")
     );
 }

@@ -75,9 +75,6 @@ async fn an_invalid_row_stops_the_whole_import_unless_skip_invalid_is_set() {
     assert_eq!(shop.levels().await, levels(&[]));
 
     let skip = ["--apply", "--skip-invalid"];
-    let damaged = [file.as_bytes(), b"D\xFF,1\n"].concat();
-    let said = shop.import(damaged, &skip).await;
-    said.has_error("stock: file.csv: line 1004", "the text is not UTF-8");
     let said = shop.import(&file, &skip).await;
     said.is(1, "1000 created, 0 reset, 0 unchanged, 2 invalid");
 }

@@ -9,9 +9,11 @@ mod import;
 mod quoting;
 mod read;
 
-pub(crate) use self::error::{RowProblem, WarningTopic};
+pub(crate) use self::error::{RowProblem, Topic};
 pub(crate) use self::export::export;
-pub(crate) use self::import::{BatchReport, ControlTotal, FirstPassFindings, Import, RowOutcome};
+pub(crate) use self::import::{
+    BatchReport, ControlTotal, FirstPassFindings, Import, RowOutcome, Verdict,
+};
 pub(crate) use self::quoting::{quoted, shell_argument_if_safe};
 pub(crate) use self::read::file::StockFile;
 pub(crate) use self::read::options::{Absent, Options};

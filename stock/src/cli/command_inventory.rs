@@ -27,7 +27,6 @@ pub(super) const SHARED_CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) async fn open_read_only(settings: &Settings) -> anyhow::Result<Inventory> {
     let config = Config {
         migrates: false,
-        is_read_only: true,
         ..command_config(settings)?
     };
     open_and_wait_for_write_back(&config).await
@@ -59,6 +58,22 @@ async fn open_and_wait_for_write_back(config: &Config) -> anyhow::Result<Invento
     let inventory = Inventory::owning(instance);
     inventory.wait_for_write_back().await?;
     Ok(inventory)
+}
+
+/// Fails if the instances share a cache that would not hear of this command's changes.
+pub(super) async fn check_shared_cache_is_known(
+    inventory: &Inventory,
+    settings: &Settings,
+) -> anyhow::Result<()> {
+    let store = inventory.instance().store();
+    if settings.redis_host.is_none() && store.was_shared_cache_used().await? {
+        anyhow::bail!(
+            "other instances use a shared cache, and would show outdated stock for ten minutes; \
+             set REDIS_HOST and the other Redis settings as they do. If that cache is gone for \
+             good, restart all instances without REDIS_HOST, and wait ten minutes"
+        );
+    }
+    Ok(())
 }
 
 /// Waits until the shared Redis has notified the instances of all changes so far. Returns `false`

@@ -15,7 +15,7 @@ use encoding_rs::Encoding;
 use self::screen::Screen;
 use super::signals::Signals;
 use super::{command_inventory, on_heap};
-use crate::files::{self, FirstPassFindings, Options, RereadableFile, StockFile};
+use crate::files::{self, FirstPassFindings, Options, RereadableFile, StockFile, Verdict};
 use crate::inventory::Inventory;
 use crate::settings::{RepositoryKind, Secret, Settings};
 
@@ -24,7 +24,8 @@ use crate::settings::{RepositoryKind, Secret, Settings};
 ///
 /// Reads files from `stock export`, Shopify, WooCommerce, Magento and other systems, or any CSV
 /// file with a header line. Use the same settings as the running instances, so that their caches
-/// see the changes. The exit status is 1 if any row is invalid or refused.
+/// see the changes. If it doubts the file, it changes nothing and exits with 1. A refused row gives
+/// that status too.
 #[derive(Debug, Args)]
 pub(crate) struct Import {
     /// The CSV file to import, or - for standard input.
@@ -32,7 +33,7 @@ pub(crate) struct Import {
     /// Apply the changes.
     #[arg(long)]
     apply: bool,
-    /// Apply the valid rows even if others are invalid.
+    /// Skip the records that have an invalid or doubtful row, and apply the others.
     #[arg(long)]
     skip_invalid: bool,
     #[command(flatten)]
@@ -50,10 +51,20 @@ pub(crate) struct Import {
 impl Import {
     pub(crate) async fn run(&self) -> anyhow::Result<ExitCode> {
         let file = self.open_file().with_context(|| self.file_name())?;
+        let missing = command_inventory::missing_sqlite_file(&self.settings)?;
+        if let Some(path) = &missing
+            && self.options.add.is_some()
+            && self.settings.database_url.is_none()
+        {
+            anyhow::bail!(
+                "{} does not exist, and a delivery does not create it; run this in your shop's \
+                 folder, or set DATABASE_URL. To start a new shop here, run `stock migrate` first",
+                path.display()
+            );
+        }
         // Use a temporary database for a dry run if the SQLite file is missing, so that the dry run
         // does not create the file.
-        let is_missing =
-            !self.apply && command_inventory::missing_sqlite_file(&self.settings)?.is_some();
+        let is_missing = !self.apply && missing.is_some();
         let scratch = is_missing.then(tempfile::tempdir).transpose()?;
         let mut settings = self.settings.clone();
         if let Some(folder) = &scratch {
@@ -95,8 +106,9 @@ impl Import {
         inventory: &Inventory,
         file: &StockFile,
     ) -> anyhow::Result<ExitCode> {
+        command_inventory::check_shared_cache_is_known(inventory, &self.settings).await?;
         let mut signals = Signals::listen()?;
-        let mut screen = Screen::new(file, &self.settings.database()?, self.options.absent)?;
+        let mut screen = Screen::new(file, &self.settings.database()?)?;
         screen.is_partial = self.from_line > 1;
         let survey = on_heap(|| {
             FirstPassFindings::run(inventory, file, self.from_line, || screen.update_progress())
@@ -105,7 +117,11 @@ impl Import {
         let survey =
             survey.with_context(|| format!("nothing from {} was applied", self.file_name()))?;
         let mut import = files::Import::new(inventory, file, &survey)?;
-        let is_allowed = self.skip_invalid || !survey.has_invalid_rows;
+        let is_allowed = match survey.verdict {
+            Verdict::Sound => true,
+            Verdict::InvalidRows => self.skip_invalid,
+            Verdict::DoubtfulFile => false,
+        };
         if self.apply && is_allowed {
             screen.reset_progress_for_pass("applying");
             let applied = self
@@ -129,7 +145,8 @@ impl Import {
             }
             screen.print_planned_summary(&survey, is_allowed);
         }
-        Ok(ExitCode::from(u8::from(screen.has_problems(&survey))))
+        let has_problems = survey.verdict != Verdict::Sound || screen.tally.has_problems();
+        Ok(ExitCode::from(u8::from(has_problems)))
     }
 
     /// Applies the batches one at a time. A signal stops the import only between batches.
@@ -147,7 +164,8 @@ impl Import {
             let Some(mut report) =
                 planned.with_context(|| self.stopped_after_line_message(last_applied))?
             else {
-                return Ok(());
+                let finished = import.finish().await;
+                return finished.context("all rows were applied, but the list was not remembered");
             };
             import.apply(&mut report).await.with_context(|| {
                 let stopped = self.stopped_after_line_message(last_applied);

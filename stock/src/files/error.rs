@@ -22,12 +22,15 @@ pub(crate) enum FileError {
     NoWarehouseColumn { line: u64 },
     #[error("line {line}: --regroup needs a product column; use --column product_id=HEADER")]
     NoProductColumn { line: u64 },
-    #[error("--column {0}= is for a stock count; with --add, use only --column quantity=HEADER")]
-    CountOnlyColumn(&'static str),
-    /// A delivery has a warehouse column that is not read. This is an error rather than a warning,
-    /// because a second import could not move the units to the right warehouse.
-    #[error("{0}")]
-    UnreadLocations(String),
+    #[error("--column expected= is for a stock count, and cannot be used with --add")]
+    ExpectedInDelivery,
+    #[error(
+        "line {line}: {} looks like a change, but the import would set the stock to it. To add \
+         these units, use --add ID, and take any negative ones out with a `remove` operation. If \
+         the numbers are stock levels, delete their plus signs",
+        quoted(value)
+    )]
+    PlusSign { line: u64, value: String },
     #[error("line {line}: {cause}")]
     Header { line: u64, cause: String },
 }
@@ -41,26 +44,22 @@ pub(crate) struct RowProblem {
     pub(crate) column: Option<String>,
     pub(crate) value: String,
     pub(crate) cause: String,
-    /// Set for a warning whose cause differs from row to row.
-    pub(crate) topic: Option<WarningTopic>,
+    /// Set if the cause differs from row to row.
+    pub(crate) topic: Option<Topic>,
 }
 
-/// Groups warnings of the same kind whose texts differ because each mentions a different record or
-/// line. If a topic has many warnings, they are merged into one message.
+/// Groups messages of the same kind whose texts differ because each mentions a different record or
+/// line. If a topic has many messages, they are merged into one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum WarningTopic {
+pub(crate) enum Topic {
     SimilarRow,
-    ContinuedGroup,
-    SecondProduct,
-    Shortage,
+    IncompleteRecord,
     Lookalike,
-    CreatedByCount,
-    OrdersSubtractedTwice,
-    ShippedUnits,
+    Shortage,
 }
 
 impl RowProblem {
-    pub(super) fn with_topic(mut self, topic: WarningTopic) -> Self {
+    pub(super) fn with_topic(mut self, topic: Topic) -> Self {
         self.topic = Some(topic);
         self
     }

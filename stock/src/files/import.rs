@@ -1,28 +1,31 @@
 //! Applies the rows of a file to the inventory.
 //!
 //! An import makes two passes over the file, and in both, `batches` looks up the rows in the
-//! inventory. The first pass, `survey`, finds what no single row can show: invalid rows further
-//! down, repeated rows (`repeats`, `subtotals`), `incomplete` records, similar SKUs (`lookalikes`)
-//! and records that are absent from the file. The second pass, [`Import`], builds a `plan` for each
-//! row and adds `warnings`, and then `writer` applies the plans. Later batches disregard these
-//! `own_changes`. Absent records are handled last. In a `delivery`, each plan adds its units. The
-//! `control_total` sums up what the import reads and changes.
+//! inventory. The first pass, `survey`, runs every check: `held_back`, `totals`, `new_skus`,
+//! `absent`, `again`, `repeats` and `incomplete`. Their `objections` decide whether the file may be
+//! applied. The second pass, [`Import`], builds a `plan` for each row, and then `writer` applies
+//! the plans. Later batches disregard these `own_changes`. Absent records are handled last. In a
+//! `delivery`, each plan adds its units. The `control_total` sums up what the import reads and
+//! changes.
 
+mod absent;
+mod again;
 mod batches;
 mod claims;
 mod control_total;
 mod damaged_skus;
 mod delivery;
+mod held_back;
 mod incomplete;
-mod lookalikes;
+mod new_skus;
+mod objections;
 mod own_changes;
 mod plan;
 mod repeats;
-mod subtotals;
 mod survey;
 #[cfg(test)]
 mod tests;
-mod warnings;
+mod totals;
 mod writer;
 
 use std::slice::Chunks;
@@ -32,17 +35,13 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use self::batches::{BatchReader, ResolvedRow};
 pub(crate) use self::control_total::ControlTotal;
 use self::control_total::listed_units;
-use self::delivery::BookedUnits;
 pub(crate) use self::plan::RowOutcome;
-use self::repeats::{RowRelation, contradiction_problem, unsummable_problem};
-use self::subtotals::{SUBTOTAL_ERROR, subtotal_problem};
-pub(crate) use self::survey::FirstPassFindings;
-use super::error::{RowProblem, WarningTopic};
-use super::read::columns::ColumnRole;
+use self::repeats::RowRelation;
+pub(crate) use self::survey::{FirstPassFindings, Verdict};
+use super::error::RowProblem;
 use super::read::file::StockFile;
 use super::read::options::Absent;
 use super::read::rows::RowEntry;
-use super::read::sums::TOTALS_ROW_WARNING;
 use crate::domain::operation::StockKey;
 use crate::domain::request::MAX_CHANGES;
 use crate::inventory::{Error, Inventory};
@@ -91,8 +90,8 @@ impl<'a> Import<'a> {
         file: &'a StockFile,
         survey: &'a FirstPassFindings,
     ) -> anyhow::Result<Self> {
-        let absent: &[StockKey] = match (file.options.absent, survey.unreadable) {
-            (Absent::Zero, None) => &survey.stock.absent,
+        let absent: &[StockKey] = match (file.options.absent, survey.line_blocking_removals) {
+            (Absent::Zero, None) => &survey.absent.keys,
             _ => &[],
         };
         Ok(Self {
@@ -135,33 +134,26 @@ impl<'a> Import<'a> {
         Ok(())
     }
 
-    async fn plan_rows(
-        &self,
-        mut entries: Vec<RowEntry<ResolvedRow>>,
-    ) -> Result<BatchReport, Error> {
-        let mut warnings = Vec::new();
-        for entry in &mut entries {
-            self.apply_product_of_other_rows(entry);
-            warnings.append(&mut entry.warnings);
-            warnings.extend(self.similar_row_warning(entry));
-            warnings.extend(self.doubtful_row_warning(entry));
-            warnings.extend(warnings::second_product_warning(entry, self.file));
-        }
-        let booked = self.read_already_booked_units(&entries).await?;
+    /// Remembers the list, once all its batches are applied.
+    pub(crate) async fn finish(&self) -> Result<(), Error> {
+        self.survey.list.note_as_applied(self.inventory).await
+    }
+
+    async fn plan_rows(&self, entries: Vec<RowEntry<ResolvedRow>>) -> Result<BatchReport, Error> {
         let rows = Vec::from_iter(entries.into_iter().map(|entry| self.check_row(entry)));
         let units_of = |row: &CheckedRow| match row {
             CheckedRow::Valid(resolved) => listed_units(resolved),
             CheckedRow::Skipped(_) => 0,
         };
         let listed_units = rows.iter().map(units_of).sum();
-        let outcomes = stream::iter(rows).map(|row| self.plan_row(row, &booked));
+        let outcomes = stream::iter(rows).map(|row| self.plan_row(row));
         let outcomes: Vec<_> = outcomes
             .buffered(MAX_CONCURRENT_LOG_READS)
             .try_collect()
             .await?;
-        let row_warnings = warnings::for_rows(self.inventory, self.file, self.survey, &outcomes);
-        warnings.extend(row_warnings.await?);
-        warnings.sort_by_key(|warning| warning.line);
+        let plans = outcomes.iter().filter_map(RowOutcome::plan);
+        let shortages = plans.filter_map(|plan| plan.shortage_warning(self.file.columns()));
+        let warnings = shortages.collect();
         Ok(BatchReport {
             outcomes,
             warnings,
@@ -170,64 +162,42 @@ impl<'a> Import<'a> {
         })
     }
 
-    async fn read_already_booked_units(
-        &self,
-        entries: &[RowEntry<ResolvedRow>],
-    ) -> Result<BookedUnits, Error> {
-        let Some(delivery) = &self.file.options.add else {
-            return Ok(BookedUnits::default());
-        };
-        let keys = entries
-            .iter()
-            .filter_map(|entry| Some(entry.valid_row()?.record?.key));
-        BookedUnits::read(self.inventory, delivery, keys).await
-    }
-
     fn check_row(&self, entry: RowEntry<ResolvedRow>) -> CheckedRow {
         let columns = self.file.columns();
+        if self.survey.closing_total == Some(entry.line) {
+            return CheckedRow::Skipped(RowOutcome::ClosingTotal);
+        }
+        let objection = self.survey.objection_to(&entry);
+        if let Some(problem) = objection.and_then(|it| it.problem(&entry, columns)) {
+            return CheckedRow::Skipped(RowOutcome::Invalid(problem));
+        }
         let mut resolved = match entry.content {
             Ok(Some(resolved)) => resolved,
             Ok(None) => return CheckedRow::Skipped(RowOutcome::Blank),
             Err(problem) => return CheckedRow::Skipped(RowOutcome::Invalid(problem)),
         };
-        if let Err(problem) = self.survey.incomplete.check(&resolved, self.file) {
-            return CheckedRow::Skipped(RowOutcome::Invalid(problem));
-        }
-        let checked = match self.survey.repeats.relations.get(&entry.line) {
-            Some(RowRelation::Repeat | RowRelation::Similar { .. }) => {
-                return CheckedRow::Skipped(RowOutcome::Repeated);
+        let (row, repeats) = (&mut resolved.row, &self.survey.repeats);
+        row.product_id = row.product_id.or(repeats.products.get(&row.line).copied());
+        match repeats.relations.get(&row.line) {
+            Some(RowRelation::Repeat) => return CheckedRow::Skipped(RowOutcome::Repeated),
+            Some(RowRelation::Total(units)) => {
+                (row.quantity, row.expected) = (units.quantity, units.expected);
             }
-            Some(&RowRelation::Contradiction { other, role }) => {
-                Err(contradiction_problem(&resolved.row, other, role, self.file))
-            }
-            Some(&RowRelation::Unsummable { line }) => {
-                Err(unsummable_problem(&resolved.row, line, columns))
-            }
-            Some(&RowRelation::Subtotal { label }) => Err(subtotal_problem(
-                &resolved.row,
-                Some(label),
-                columns,
-                SUBTOTAL_ERROR,
-            )),
-            Some(RowRelation::Total(units)) => units.overwrite_units_of(&mut resolved.row, columns),
-            None => Ok(()),
-        };
-        if let Err(problem) = checked {
-            return CheckedRow::Skipped(RowOutcome::Invalid(problem));
-        }
-        if let Some(units) = self.survey.repeats.held_back.get(&entry.line) {
-            resolved.row.held_back.clone_from(units);
+            None => {}
         }
         CheckedRow::Valid(Box::new(resolved))
     }
 
-    async fn plan_row(&self, row: CheckedRow, booked: &BookedUnits) -> Result<RowOutcome, Error> {
+    async fn plan_row(&self, row: CheckedRow) -> Result<RowOutcome, Error> {
         let mut resolved = match row {
             CheckedRow::Valid(resolved) => *resolved,
             CheckedRow::Skipped(outcome) => return Ok(outcome),
         };
         if let Some(delivery) = &self.file.options.add {
-            return Ok(booked.decide(resolved, delivery, self.file.columns()));
+            return Ok(self
+                .survey
+                .booked
+                .decide(resolved, delivery, self.file.columns()));
         }
         if self.file.options.create_only && resolved.record.is_some() {
             if !self.file.options.regroup || resolved.other_product.is_none() {
@@ -239,42 +209,5 @@ impl<'a> Import<'a> {
             resolved.row.expected = None;
         }
         plan::decide_row_outcome(self.inventory, self.file, resolved).await
-    }
-
-    /// Gives a row the product that the file has for its variant, or notes that the two differ.
-    fn apply_product_of_other_rows(&self, entry: &mut RowEntry<ResolvedRow>) {
-        if let Ok(Some(resolved)) = &mut entry.content
-            && let Some(&product_id) = self.survey.repeats.products.get(&entry.line)
-        {
-            match resolved.row.product_id {
-                None => resolved.row.product_id = Some(product_id),
-                Some(_) => resolved.other_product = Some(product_id),
-            }
-        }
-    }
-
-    /// Warns about a row that is counted although it may be a subtotal.
-    fn doubtful_row_warning(&self, entry: &RowEntry<ResolvedRow>) -> Option<RowProblem> {
-        let (row, columns) = (&entry.valid_row()?.row, self.file.columns());
-        let label = *self.survey.repeats.doubtful.get(&entry.line)?;
-        Some(subtotal_problem(row, label, columns, TOTALS_ROW_WARNING))
-    }
-
-    /// Warns about a row that is treated as a duplicate but may list additional units, for example
-    /// from another shelf.
-    fn similar_row_warning(&self, entry: &RowEntry<ResolvedRow>) -> Option<RowProblem> {
-        let RowRelation::Similar { first } = self.survey.repeats.relations.get(&entry.line)? else {
-            return None;
-        };
-        let row = &entry.valid_row()?.row;
-        let units = row.quantity.or(row.expected)?;
-        let cause = format!(
-            "line {first} also has {}, but differs in other cells, and the quantity counts only \
-             once. {}",
-            row.name,
-            self.file.advice_for_repeated_skus()
-        );
-        let warning = row.problem_in_column(self.file.columns(), ColumnRole::Quantity, cause);
-        (units.get() > 0).then(|| warning.with_topic(WarningTopic::SimilarRow))
     }
 }

@@ -1,7 +1,7 @@
 //! Turns a file into rows of checked values. It needs no database.
 //!
 //! Reading order: `source` (bytes), `lines` (text), `split` and `table` (cells), `header` and
-//! `columns`, `file`, `reader`, `rows` and `cells` (values). `number`, `sku_cell` and `sums`
+//! `columns`, `file`, `reader`, `rows` and `cells` (values). `number`, `sku_cell` and `totals`
 //! interpret single cells, and `searches` finds unread columns that the user may have meant.
 
 mod cells;
@@ -17,7 +17,7 @@ mod searches;
 pub(super) mod sku_cell;
 pub(super) mod source;
 mod split;
-pub(super) mod sums;
 mod table;
 #[cfg(test)]
 mod tests;
+pub(super) mod totals;

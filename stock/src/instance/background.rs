@@ -9,9 +9,7 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::config::Config;
-use super::requirements::{
-    SHARED_CACHE_NOTE_TTL, prepare_database, record_shared_cache_in_database,
-};
+use super::requirements::{prepare_database, record_shared_cache_in_database};
 use crate::cache::Cached;
 use crate::error_chain::chain;
 use crate::expiry::HoldExpiry;
@@ -83,7 +81,7 @@ impl BackgroundJobs {
 
     async fn renew_shared_cache_note(&self, store: &Store) {
         while self.config.redis.is_some() {
-            sleep(SHARED_CACHE_NOTE_TTL / 3).await;
+            sleep(Store::SHARED_CACHE_NOTE_TTL / 3).await;
             record_shared_cache_in_database(store).await;
         }
     }

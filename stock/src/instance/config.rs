@@ -34,8 +34,6 @@ pub(crate) struct Config {
     pub(crate) queuing: LeaseQueuing,
     /// False for a command that leaves the background jobs to the instances of the service.
     pub(crate) has_background_jobs: bool,
-    /// True for a command that changes nothing.
-    pub(crate) is_read_only: bool,
 }
 
 /// The purpose of an instance.
@@ -90,7 +88,6 @@ impl Default for Config {
             request_timeout: Duration::from_secs(30),
             queuing: LeaseQueuing::BehindPrograms,
             has_background_jobs: true,
-            is_read_only: false,
         }
     }
 }
@@ -121,7 +118,6 @@ impl Config {
             request_timeout: settings.request_timeout,
             queuing: LeaseQueuing::BehindPrograms,
             has_background_jobs: true,
-            is_read_only: false,
         };
         if config.is_resident_without_redis() {
             return Err(missing_redis_error());

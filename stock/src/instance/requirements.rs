@@ -1,8 +1,6 @@
 //! The startup checks: the tables must be usable, and the lock nodes must match those of the other
 //! instances.
 
-use std::time::Duration;
-
 use anyhow::Context;
 
 use super::config::{Config, LockSource, Mode};
@@ -10,9 +8,6 @@ use super::lock_nodes::{lock_nodes, lock_nodes_in_other_forms};
 use crate::error_chain::chain;
 use crate::settings::{RepositoryKind, SettingsError};
 use crate::store::{DatabaseUrl, Store, StoreError};
-
-/// How long the database remembers that an instance has a shared cache.
-pub(super) const SHARED_CACHE_NOTE_TTL: Duration = Duration::from_secs(600);
 
 /// Creates or updates the tables, or checks them. For a service, also checks the other
 /// requirements.
@@ -34,10 +29,10 @@ pub(super) async fn prepare_database(config: &Config, store: &Store) -> anyhow::
         return Ok(());
     }
     warn_if_not_durable(store, database).await;
-    if config.redis.is_none() && !config.is_read_only {
-        warn_if_only_others_share_cache(store, database).await;
-    } else if config.has_background_jobs {
+    if config.has_background_jobs && config.redis.is_some() {
         record_shared_cache_in_database(store).await;
+    } else if config.has_background_jobs {
+        warn_if_only_others_share_cache(store, database).await;
     }
     match (config.repository, &config.locks) {
         // Do not compare this instance's lock nodes with the list in the database. `row-lock` uses
@@ -60,10 +55,7 @@ pub(super) async fn record_shared_cache_in_database(store: &Store) {
 /// Logs a warning if other instances use a shared cache, because that cache will miss this
 /// instance's changes.
 async fn warn_if_only_others_share_cache(store: &Store, database: &DatabaseUrl) {
-    if matches!(
-        store.was_shared_cache_used(SHARED_CACHE_NOTE_TTL).await,
-        Ok(true)
-    ) {
+    if matches!(store.was_shared_cache_used().await, Ok(true)) {
         tracing::warn!(
             %database,
             "other instances use a shared cache, but this program does not, so they may show \

@@ -10,12 +10,16 @@
 //! lock on the fence. Only a failed check keeps the row locked, until the writer closes the
 //! connection or the server ends its session.
 
+#[cfg(feature = "service")]
+use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
 use super::round_trip::RoundTrip;
 use super::{DatabaseUrl, Store, StoreError, Transaction};
+#[cfg(feature = "service")]
+use crate::domain::operation::Id;
 use crate::domain::operation::MAX_INTEGER;
 
 const SELECT_FACT: Sql = Sql::portable("SELECT number FROM stock_facts WHERE name = ?");
@@ -26,6 +30,13 @@ const UPSERT_FACT: Sql = Sql {
 };
 
 const SHARED_CACHE_LAST_USED_FACT: &str = "shared_cache";
+
+/// The start of the name for the digest of a warehouse's last imported list. Its number follows.
+#[cfg(feature = "service")]
+const LAST_LIST_FACT: &str = "list:";
+
+#[cfg(feature = "service")]
+const SELECT_FACTS_WITH_VALUE: Sql = Sql::portable("SELECT name FROM stock_facts WHERE number = ?");
 
 const SHOP_NUMBER_FACT: &str = "shop";
 
@@ -52,6 +63,9 @@ const RAISE_FACT: Sql = Sql {
 };
 
 impl Store {
+    /// How long the database remembers that an instance has a shared cache.
+    pub(crate) const SHARED_CACHE_NOTE_TTL: Duration = Duration::from_secs(600);
+
     /// Records that this instance uses a shared cache, along with the current time.
     pub(crate) async fn note_shared_cache_in_use(&self) -> Result<(), StoreError> {
         let note = upsert_fact(
@@ -61,16 +75,46 @@ impl Store {
         self.execute_in_transaction(note).await.map(drop)
     }
 
-    /// Whether any instance has recorded that it uses a shared cache in the last `within`.
-    pub(crate) async fn was_shared_cache_used(&self, within: Duration) -> Result<bool, StoreError> {
+    /// Whether any instance has recorded that it uses a shared cache, within
+    /// [`Self::SHARED_CACHE_NOTE_TTL`].
+    pub(crate) async fn was_shared_cache_used(&self) -> Result<bool, StoreError> {
         let noted = self.query_rows(select_fact(SHARED_CACHE_LAST_USED_FACT), |row| {
             row.unsigned("number")
         });
         let Some(noted) = noted.await?.pop() else {
             return Ok(false);
         };
-        let earliest = since_epoch(self.database_time().await?).saturating_sub(within);
+        let earliest =
+            since_epoch(self.database_time().await?).saturating_sub(Self::SHARED_CACHE_NOTE_TTL);
         Ok(noted >= earliest.as_secs())
+    }
+
+    /// Records the digest of the list that was last imported into these warehouses.
+    #[cfg(feature = "service")]
+    pub(crate) async fn note_last_list(
+        &self,
+        warehouses: &BTreeSet<Id>,
+        digest: u64,
+    ) -> Result<(), StoreError> {
+        for warehouse in warehouses {
+            let name = format!("{LAST_LIST_FACT}{warehouse}");
+            self.execute_in_transaction(upsert_fact(&name, digest))
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// The warehouses whose last imported list has this digest.
+    #[cfg(feature = "service")]
+    pub(crate) async fn warehouses_with_last_list(
+        &self,
+        digest: u64,
+    ) -> Result<BTreeSet<Id>, StoreError> {
+        let select = Statement::new(&SELECT_FACTS_WITH_VALUE, [digest.into()]);
+        let names = self.query_rows(select, |row| row.string("name")).await?;
+        let warehouse =
+            |name: &String| Id::new(name.strip_prefix(LAST_LIST_FACT)?.parse().ok()?).ok();
+        Ok(names.iter().filter_map(warehouse).collect())
     }
 
     /// Commits a dummy change to test whether commits finish. A primary that has lost its replica
@@ -166,7 +210,7 @@ fn select_fact(name: &'static str) -> Statement<'static> {
 }
 
 /// A statement that sets a number.
-pub(super) fn upsert_fact(name: &'static str, number: u64) -> Statement<'static> {
+pub(super) fn upsert_fact(name: &str, number: u64) -> Statement<'_> {
     Statement::new(&UPSERT_FACT, [name.into(), number.into(), number.into()])
 }
 

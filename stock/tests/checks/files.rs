@@ -74,44 +74,33 @@ pub(crate) async fn a_stock_take_during_a_sale(shop: &Shop, lag: Duration) {
     assert_eq!(shown().await, right);
 }
 
-/// Imports a sheet, ships and writes off some of its units, and imports it again with another row.
-pub(crate) async fn an_old_sheet_does_not_raise_shipped_records_silently(shop: &Shop) {
-    let sheet = "sku,stock\nPOSTER,1\nMUG,5\nPEN,5\nCAP,5\n";
-    shop.apply(sheet).await.is_clean();
-    shop.ship("1", &[("POSTER", 1), ("MUG", 1), ("PEN", 1)])
-        .await;
+/// Imports the same list and new ones, while units are shipped and written off.
+pub(crate) async fn only_a_repeated_list_is_doubted(shop: &Shop) {
+    let list = "sku,stock\nMUG,5\nPEN,5\n";
+    shop.apply(list).await.is_clean();
+    shop.apply(list).await.is_clean();
     let inventory = shop.inventory().await;
     inventory.remove("MUG", 1).await.unwrap();
     inventory.close().await;
-    shop.apply("sku,stock\nPEN,3\nCAP,2\n").await.is_clean();
 
-    let sheet = format!("{sheet}NEW,7\n");
-    let said = shop.import(&sheet, &[]).await;
-    said.is(0, "1 to create, 4 to reset, 0 unchanged")
-        .has_error(
-            "warning: line 2",
-            "`POSTER` in warehouse 0 from 0, and units were shipped",
-        )
-        .has_error("warning: line 3", "--create-only")
-        .has_messages(2);
-    let said = shop.apply_with(&sheet, &["--create-only"]).await;
-    said.is(0, "1 created, 0 reset, 0 unchanged, 4 left alone")
-        .is_clean();
-    let right = [
-        ("POSTER", 0),
-        ("MUG", 3),
-        ("PEN", 3),
-        ("CAP", 2),
-        ("NEW", 7),
-    ];
-    assert_eq!(shop.levels().await, levels(&right));
-    shop.apply("sku,stock,counted\nPOSTER,0,4\n")
+    // Neither another warehouse's list, nor a count, nor a delivery makes the list a new one.
+    shop.apply_with(list, &["--warehouse=1"]).await.is_clean();
+    shop.apply("sku,stock,counted\nPEN,5,4\n").await.is_clean();
+    shop.apply_with("sku,qty\nPEN,1\n", &["--add=7"])
         .await
         .is_clean();
-    shop.apply(&sheet)
-        .await
-        .has_error("warning: line 3", "`MUG`")
-        .has_messages(1);
+    let saved_again = "date;stock;sku\nMonday;5;PEN\nMonday;5.0;MUG\n";
+    let said = shop.stops_at(saved_again, &[]).await;
+    said.has_error(
+        "invalid: line 3, column `sku`, value `MUG`",
+        "--accept again",
+    )
+    .has_messages(1);
+    shop.apply_with(list, &["--create-only"]).await.is_clean();
+
+    shop.ship("1", &[("MUG", 1), ("PEN", 1)]).await;
+    shop.apply("sku,stock\nMUG,5\nPEN,4\n").await.is_clean();
+    assert_eq!(shop.levels().await[&("MUG".to_owned(), 0)], 5);
 }
 
 /// Exports SKUs of all kinds from one empty shop, and imports them into another.

@@ -66,6 +66,13 @@ impl Shop {
         Self::with(&[])
     }
 
+    /// Like [`sqlite`](Self::sqlite), with empty tables, which a delivery needs.
+    pub(crate) async fn migrated() -> Self {
+        let shop = Self::sqlite();
+        shop.run(&["migrate"]).await.is_clean();
+        shop
+    }
+
     pub(crate) fn with(variables: &[(&str, &str)]) -> Self {
         let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
         Self {
@@ -111,6 +118,22 @@ impl Shop {
 
     pub(crate) async fn apply_with(&self, file: impl AsRef<[u8]>, flags: &[&str]) -> Said {
         self.import(file, &[&["--apply"], flags].concat()).await
+    }
+
+    /// Checks that the dry run and the import both exit with 1 and the same messages, and change
+    /// nothing.
+    pub(crate) async fn stops_at(&self, file: &str, flags: &[&str]) -> Said {
+        let before = self.export().await;
+        let dry_run = self.import(file, flags).await;
+        let said = self.apply_with(file, flags).await;
+        let verdicts = [&dry_run, &said].map(|said| (said.status, &said.errors));
+        assert_eq!(
+            verdicts,
+            [(Some(1), &said.errors); 2],
+            "{flags:?}: {said:#?}"
+        );
+        assert_eq!(self.export().await, before, "{said:#?}");
+        said
     }
 
     /// Orders, pays and ships some units.

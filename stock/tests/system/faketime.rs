@@ -115,7 +115,7 @@ async fn pruning_keeps_recent_entries_whatever_the_clock_of_the_database() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_without_the_shared_cache_is_warned_whichever_clock_is_wrong() {
+async fn a_command_without_the_shared_cache_is_stopped_whichever_clock_is_wrong() {
     let cache = RedisServer::start().await.unwrap();
     let port = cache.port().to_string();
     let settings = [("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &port)];

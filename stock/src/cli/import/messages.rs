@@ -1,16 +1,16 @@
 //! Groups the problems of an import into messages. Rows with the same cause share one message, and
-//! so do warnings with the same topic if there are many of them.
+//! so do rows with the same topic if there are many of them.
 
 use std::collections::HashMap;
 use std::fmt;
 
-use crate::files::{RowProblem, WarningTopic, quoted};
+use crate::files::{RowProblem, Topic, quoted};
 
 const MAX_LISTED_ROWS_PER_MESSAGE: usize = 10;
 
-/// Up to this many warnings with the same topic are printed separately. Beyond that, they are
+/// Up to this many rows with the same topic are printed separately. Beyond that, they are
 /// merged into one message.
-const MAX_UNMERGED_WARNINGS_PER_TOPIC: usize = 20;
+const MAX_UNMERGED_ROWS_PER_TOPIC: usize = 20;
 
 /// How many messages may be held back in case later rows have the same cause.
 const MAX_PENDING_MESSAGES: usize = 1_000;
@@ -34,14 +34,14 @@ struct GroupKey {
 #[derive(Debug, PartialEq, Eq, Hash)]
 enum SharedCause {
     Text(String),
-    Topic(WarningTopic),
+    Topic(Topic),
 }
 
 /// One message, covering all the rows that share a cause.
 #[derive(Debug)]
 pub(super) struct Message {
     severity: Severity,
-    /// The first rows, up to [`MAX_UNMERGED_WARNINGS_PER_TOPIC`]. Never empty.
+    /// The first rows, up to [`MAX_UNMERGED_ROWS_PER_TOPIC`]. Never empty.
     listed: Vec<RowProblem>,
     rows: usize,
 }
@@ -65,7 +65,7 @@ impl PendingMessages {
             rows: 0,
         });
         message.rows += 1;
-        if message.rows <= MAX_UNMERGED_WARNINGS_PER_TOPIC {
+        if message.rows <= MAX_UNMERGED_ROWS_PER_TOPIC {
             message.listed.push(problem.clone());
         }
     }
@@ -101,7 +101,7 @@ impl Message {
     /// Splits the message into one per row if it covers only a few rows and their causes differ.
     fn split_if_few_rows(self) -> Vec<Self> {
         let is_like_first = |problem: &RowProblem| problem.cause == self.listed[0].cause;
-        if self.rows > MAX_UNMERGED_WARNINGS_PER_TOPIC || self.listed.iter().all(is_like_first) {
+        if self.rows > MAX_UNMERGED_ROWS_PER_TOPIC || self.listed.iter().all(is_like_first) {
             return vec![self];
         }
         let alone = |problem| Self {

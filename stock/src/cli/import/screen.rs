@@ -9,9 +9,8 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use super::messages::{PendingMessages, Severity};
 use super::tally::{APPLIED_WORDS, PLANNED_WORDS, SummaryWords, Tally};
-use crate::domain::plural::count_of;
 use crate::files::{
-    Absent, BatchReport, ControlTotal, FirstPassFindings, RowOutcome, StockFile, quoted,
+    Absent, BatchReport, ControlTotal, FirstPassFindings, RowOutcome, StockFile, Verdict, quoted,
     shell_argument_if_safe,
 };
 use crate::store::DatabaseUrl;
@@ -33,17 +32,12 @@ pub(super) struct Screen<'a> {
     /// Whether the import has skipped some lines, or has stopped early.
     pub(super) is_partial: bool,
     messages: PendingMessages,
-    absent: Absent,
     /// How many more changes may be listed.
     lines_left: u64,
 }
 
 impl<'a> Screen<'a> {
-    pub(super) fn new(
-        file: &'a StockFile,
-        database: &DatabaseUrl,
-        absent: Absent,
-    ) -> anyhow::Result<Self> {
+    pub(super) fn new(file: &'a StockFile, database: &DatabaseUrl) -> anyhow::Result<Self> {
         print_line(format_args!(
             "database: {database}\ncolumns: {}",
             file.columns()
@@ -66,7 +60,6 @@ impl<'a> Screen<'a> {
             total: ControlTotal::default(),
             is_partial: false,
             messages: PendingMessages::default(),
-            absent,
             lines_left: if is_terminal {
                 MAX_CHANGES_ON_TERMINAL
             } else {
@@ -128,17 +121,12 @@ impl<'a> Screen<'a> {
         }
     }
 
-    /// Whether any row is invalid or refused, or `--absent zero` cannot be carried out.
-    pub(super) fn has_problems(&self, survey: &FirstPassFindings) -> bool {
-        self.tally.has_problems() || self.unreadable_line_blocking_removals(survey).is_some()
-    }
-
     pub(super) fn print_applied_summary(&mut self, survey: &FirstPassFindings) {
         self.finish(survey);
-        self.print_summary(APPLIED_WORDS);
+        self.print_summary(APPLIED_WORDS, true);
     }
 
-    /// `is_allowed` is false if invalid rows keep the file from being applied.
+    /// `is_allowed` is false if the first pass keeps the file from being applied.
     pub(super) fn print_planned_summary(&mut self, survey: &FirstPassFindings, is_allowed: bool) {
         self.finish(survey);
         if self.lines_left == 0 && self.tally.change_count() > MAX_CHANGES_ON_TERMINAL {
@@ -146,8 +134,10 @@ impl<'a> Screen<'a> {
                 "… and more changes; to list them all, redirect the output to a file or a pipe",
             );
         }
-        self.print_summary(PLANNED_WORDS);
-        if !is_allowed && self.tally.change_count() == 0 {
+        self.print_summary(PLANNED_WORDS, is_allowed);
+        if survey.verdict == Verdict::DoubtfulFile {
+            print_line("nothing is applied: the whole file is in doubt");
+        } else if !is_allowed && self.tally.change_count() == 0 {
             print_line("nothing is applied: correct the invalid rows");
         } else if !is_allowed {
             print_line("nothing is applied: correct the invalid rows, or add --skip-invalid");
@@ -156,7 +146,7 @@ impl<'a> Screen<'a> {
         }
     }
 
-    fn print_summary(&self, words: SummaryWords) {
+    fn print_summary(&self, words: SummaryWords, is_allowed: bool) {
         print_line(match self.file.options.add {
             Some(_) => self.tally.delivery_summary(words),
             None => self.tally.stock_count_summary(words),
@@ -168,22 +158,26 @@ impl<'a> Screen<'a> {
         } = self.total;
         let noun = if listed == 1 { "unit" } else { "units" };
         let part = if self.is_partial { "this part of " } else { "" };
-        print_line(format_args!(
-            "control total: {listed} {noun} in {part}the file; the import adds {added} and removes \
-             {removed}"
-        ));
+        print_line(if is_allowed {
+            format!(
+                "control total: {listed} {noun} in {part}the file; the import adds {added} and \
+                 removes {removed}"
+            )
+        } else {
+            format!("control total: {listed} {noun} in the valid rows; the import changes nothing")
+        });
     }
 
-    /// Clears the progress bar, then prints the pending messages and the warnings about the file as
-    /// a whole.
+    /// Clears the progress bar, then prints the pending messages and those about the file as a
+    /// whole.
     fn finish(&mut self, survey: &FirstPassFindings) {
         self.bar.finish_and_clear();
         self.messages.take_all().into_iter().for_each(eprint_line);
         if let Some(advice) = warehouse_advice(survey) {
             eprint_line(advice);
         }
-        for warning in self.file.warnings() {
-            self.warn(warning);
+        for doubt in survey.doubts_about_file() {
+            eprint_line(format_args!("invalid: {doubt}"));
         }
         if self.tally.has_only_blank_rows() {
             eprint_line(
@@ -192,79 +186,45 @@ impl<'a> Screen<'a> {
             );
         }
         self.report_absent_records(survey);
-        if self.absent == Absent::Zero {
-            self.warn_of_warehouses_without_rows(survey);
-            self.warn_of_records_without_quantity(survey);
-        }
-    }
-
-    fn warn_of_warehouses_without_rows(&self, survey: &FirstPassFindings) {
-        let expected = self.file.expected_warehouses();
-        let may_be_about_any = expected.is_empty() && self.file.rows == 0;
-        for warehouse in &survey.stock.unlisted_warehouses {
-            let has_placeholder = survey.warehouses.contains(warehouse);
-            if may_be_about_any || has_placeholder || expected.contains(warehouse) {
-                self.warn(format_args!(
-                    "the file has no readable row for warehouse {warehouse} (one with a quantity or \
-                     an existing record) and may be cut off, so --absent zero leaves that \
-                     warehouse's units on sale. If it is empty, list one of its items with 0"
-                ));
-            }
-        }
-    }
-
-    fn warn_of_records_without_quantity(&self, survey: &FirstPassFindings) {
-        let lines = &survey.stock.lines_without_quantity;
-        let Some(first) = lines.iter().min() else {
-            return;
-        };
-        if self.file.columns().has_quantity() {
-            self.warn(format_args!(
-                "the file has no quantity for {} with available units, starting in line {first}. \
-                 --absent zero leaves these units on sale, because an empty cell may mean \"not \
-                 counted\"; if an item is sold out, enter 0",
-                count_of(lines.len() as u64, "record")
-            ));
-        }
     }
 
     fn report_absent_records(&self, survey: &FirstPassFindings) {
-        let Some(first) = &survey.stock.first_absent else {
+        let Some(first) = &survey.absent.first else {
             return;
         };
-        let records = match survey.stock.absent.len() {
+        let records = match survey.absent.keys.len() {
             1 => format!("1 record with available units is not in the file: {first}"),
             count => {
                 format!("{count} records with available units are not in the file, such as {first}")
             }
         };
-        if self.absent == Absent::Keep && self.file.columns().has_quantity() {
+        if self.file.options.absent == Absent::Keep && self.file.columns().has_quantity() {
             print_line(format_args!("{records}. --absent zero removes these units"));
-        } else if let Some(line) = self.unreadable_line_blocking_removals(survey) {
+        } else if let Some(line) = survey.line_blocking_removals {
             eprint_line(format_args!(
-                "refused: {records}. But line {line} cannot be read and may refer to such a \
-                 record, so --absent zero removes nothing"
+                "refused: {records}. But line {line} names no record clearly and may be meant \
+                 for such a record, so --absent zero removes nothing"
             ));
         }
-    }
-
-    fn unreadable_line_blocking_removals(&self, survey: &FirstPassFindings) -> Option<u64> {
-        let has_removals = self.absent == Absent::Zero && !survey.stock.absent.is_empty();
-        survey.unreadable.filter(|_| has_removals)
     }
 }
 
 /// Suggests `--warehouse` flags for the warehouse names in the file. Returns `None` if every
 /// warehouse already has a number.
 fn warehouse_advice(survey: &FirstPassFindings) -> Option<String> {
-    let first = survey.unnumbered.first()?;
-    let names: Vec<_> = survey.unnumbered.iter().map(|name| quoted(name)).collect();
-    let advice = if survey.stock.warehouses.is_empty() {
+    let first = survey.seen.unnumbered.first()?;
+    let names: Vec<_> = survey
+        .seen
+        .unnumbered
+        .iter()
+        .map(|name| quoted(name))
+        .collect();
+    let advice = if survey.stored_warehouses.is_empty() {
         format!("Add {}", suggested_warehouse_flags(survey))
     } else {
         // List the existing warehouses, and let the user choose the numbers. A guessed number could
         // overwrite the stock of another warehouse, or put the same units on sale twice.
-        let stored = survey.stock.warehouses.iter().take(MAX_LISTED_WAREHOUSES);
+        let stored = survey.stored_warehouses.iter().take(MAX_LISTED_WAREHOUSES);
         let stored: Vec<_> = stored.map(ToString::to_string).collect();
         format!(
             "The database has records in warehouse {}. Give each location its existing number, or \
@@ -281,8 +241,8 @@ fn warehouse_advice(survey: &FirstPassFindings) -> Option<String> {
 
 /// Gives each name the smallest number that the file does not use yet.
 fn suggested_warehouse_flags(survey: &FirstPassFindings) -> String {
-    let is_free = |number: &u64| survey.warehouses.iter().all(|id| id.get() != *number);
-    let numbered = survey.unnumbered.iter().zip((0..).filter(is_free));
+    let is_free = |number: &u64| survey.seen.warehouses.iter().all(|id| id.get() != *number);
+    let numbered = survey.seen.unnumbered.iter().zip((0..).filter(is_free));
     let flags = numbered.map(|(name, number)| warehouse_flag(name, &number.to_string()));
     flags.collect::<Vec<_>>().join(" ")
 }

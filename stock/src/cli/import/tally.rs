@@ -45,6 +45,7 @@ pub(super) struct Tally {
     existing: u64,
     unchanged: u64,
     blank: u64,
+    totals: u64,
     repeated: u64,
     invalid: u64,
     refused: u64,
@@ -64,8 +65,9 @@ impl Tally {
             RowOutcome::Removed(_) => &mut self.removals,
             RowOutcome::Existing => &mut self.existing,
             RowOutcome::Changed(plan) if plan.regroups.is_some() => return,
-            RowOutcome::Changed(_) | RowOutcome::Unchanged(_) => &mut self.unchanged,
+            RowOutcome::Changed(_) | RowOutcome::Unchanged => &mut self.unchanged,
             RowOutcome::Blank => &mut self.blank,
+            RowOutcome::ClosingTotal => &mut self.totals,
             RowOutcome::Repeated => &mut self.repeated,
             RowOutcome::Invalid(_) => &mut self.invalid,
             RowOutcome::Refused(_) => &mut self.refused,
@@ -129,8 +131,12 @@ impl Tally {
     /// Joins the counts into one line. The `usual` counts always appear, and the others only if
     /// they are not zero.
     fn format_counts(&self, usual: [(u64, &str); 3], rare: &[(u64, &str)]) -> String {
-        let problems = [(self.invalid, "invalid"), (self.refused, "refused")];
-        let rare = rare.iter().copied().chain(problems);
+        let skipped = [
+            (self.totals, "total skipped"),
+            (self.invalid, "invalid"),
+            (self.refused, "refused"),
+        ];
+        let rare = rare.iter().copied().chain(skipped);
         let counts = usual.into_iter().chain(rare.filter(|(rows, _)| *rows > 0));
         let counts: Vec<_> = counts
             .map(|(rows, what)| format!("{rows} {what}"))

@@ -115,7 +115,7 @@ impl<'a> BatchReader<'a> {
             }
             if entry.content.is_err() {
                 invalid_targets.extend(known.targets_of_row(entry));
-            } else if is_uncounted(entry.valid_row(), self.file) {
+            } else if is_uncounted(entry, self.file) {
                 uncounted_targets.extend(known.targets_of_row(entry));
             }
         }
@@ -127,13 +127,13 @@ impl<'a> BatchReader<'a> {
     }
 }
 
-/// Whether a valid row leaves a gap in its record's sum. In an export, `expected` is the stock of
-/// the whole record, so it cannot replace one row's count.
-fn is_uncounted(resolved: Option<&ResolvedRow>, file: &StockFile) -> bool {
-    let has_no_units = |ResolvedRow { row, .. }: &ResolvedRow| {
-        row.quantity.is_none() && (row.expected.is_none() || file.columns().is_export())
-    };
-    file.options.sums_repeated_rows() && resolved.is_none_or(has_no_units)
+/// Whether a valid row leaves a gap in its record's sum.
+fn is_uncounted(entry: &RowEntry<ResolvedRow>, file: &StockFile) -> bool {
+    let has_no_units = matches!(
+        entry.quantity_cell,
+        QuantityCell::Empty | QuantityCell::Other
+    );
+    file.options.sums_repeated_rows() && has_no_units && entry.name.is_some()
 }
 
 /// Chooses the number of rows per batch.
@@ -242,7 +242,7 @@ impl<'a> StoredBatchData<'a> {
             listing.warehouses.insert(name.warehouse_id);
         }
         for key in self.keys(name) {
-            if entry.quantity_cell == QuantityCell::Empty {
+            if let QuantityCell::Empty | QuantityCell::Untracked = entry.quantity_cell {
                 listing.empty_rows.entry(key).or_insert(entry.line);
             } else {
                 listing.records.push(key);
@@ -273,17 +273,13 @@ impl<'a> StoredBatchData<'a> {
             row,
         };
         self.check_sku_matches_variant_id(&resolved, file)?;
-        check_product_and_open_orders(&resolved, file)?;
+        check_product(&resolved, file)?;
         if columns.position(ColumnRole::Quantity).is_none()
             && !resolved.row.has_quantity_or_expected()
             && products.is_none()
         {
             let cause = "the item does not exist, and the file has no quantity to create it with";
-            return Err(resolved.row.problem_in_column(
-                columns,
-                resolved.row.name.identifying_role(),
-                cause,
-            ));
+            return Err(resolved.row.name.problem(resolved.row.line, columns, cause));
         }
         Ok(resolved)
     }
@@ -328,38 +324,24 @@ impl<'a> StoredBatchData<'a> {
     }
 }
 
-fn check_product_and_open_orders(
-    ResolvedRow { row, record, .. }: &ResolvedRow,
-    file: &StockFile,
-) -> Result<(), RowProblem> {
+/// Rejects a row whose product is not the stored one, unless the import regroups.
+fn check_product(resolved: &ResolvedRow, file: &StockFile) -> Result<(), RowProblem> {
+    let ResolvedRow { row, record, .. } = resolved;
+    let stored = record
+        .map(|record| record.product_id)
+        .or(resolved.other_product);
+    let differs = |stored: &Id| row.product_id.is_some_and(|named| named != *stored);
+    let Some(stored) = stored.filter(differs).filter(|_| !file.options.regroup) else {
+        return Ok(());
+    };
     let columns = file.columns();
-    let regroups = file.options.regroup;
-    let committed = row.held_back.iter().find_map(|units| units.committed);
-    match (record, row.product_id, committed) {
-        (Some(record), Some(product_id), _) if product_id != record.product_id && !regroups => {
-            let cause = format!("the record belongs to product {}", record.product_id);
-            let cause = match file.options.add {
-                Some(_) => columns.with_supplier_id_advice(ColumnRole::ProductId, cause),
-                None => format!(
-                    "{cause}; --regroup moves its variant to this product. To keep the record's \
-                     stock, also pass --create-only"
-                ),
-            };
-            Err(row.problem_in_column(columns, ColumnRole::ProductId, cause))
-        }
-        (None, _, Some(committed)) if row.has_quantity_or_expected() => {
-            let advice = match columns.advice_for_available_units() {
-                Some(advice) if !columns.is_surely_export() => format!(", or {advice}"),
-                _ if columns.is_export() => ", or restore a backup".to_owned(),
-                _ => String::new(),
-            };
-            let cause = format!(
-                "the record does not exist, and creating it would put these units from open \
-                 orders on sale again; ship or cancel the orders first{advice}. To keep the \
-                 orders, see \"Moving in with open orders\" in recipes.md"
-            );
-            Err(columns.cell_problem(row.line, Some(committed.position), committed.units, cause))
-        }
-        _ => Ok(()),
-    }
+    let cause = format!("the variant belongs to product {stored}");
+    let cause = match file.options.add {
+        Some(_) => columns.with_supplier_id_advice(ColumnRole::ProductId, cause),
+        None => format!(
+            "{cause}; --regroup moves all its records to this product. To keep their stock, also \
+             pass --create-only"
+        ),
+    };
+    Err(row.problem_in_column(columns, ColumnRole::ProductId, cause))
 }

@@ -40,10 +40,11 @@ impl<T> LineClaims<T> {
             .sort_unstable_by_key(|claim| (claim.subject, claim.line));
     }
 
-    /// Sorts the claims, and returns them grouped by subject, in line order.
-    pub(super) fn by_subject(&mut self) -> impl Iterator<Item = &[LineClaim<T>]> {
+    /// Sorts the claims, and returns those of each subject that has several, in line order.
+    pub(super) fn groups(&mut self) -> impl Iterator<Item = &[LineClaim<T>]> {
         self.sort();
-        self.claims.chunk_by(|a, b| a.subject == b.subject)
+        let groups = self.claims.chunk_by(|a, b| a.subject == b.subject);
+        groups.filter(|claims| claims.len() > 1)
     }
 
     /// Returns the lines that give this subject a different value. The claims must already be

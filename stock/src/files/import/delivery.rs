@@ -4,40 +4,68 @@
 //! That way the log shows which records are already booked, and the database never applies a
 //! booking twice.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest as _, Sha256};
 
 use super::batches::ResolvedRow;
+use super::objections::{Objection, Objections};
 use super::plan::{RowOutcome, RowPlan};
 use crate::domain::note::Reference;
-use crate::domain::operation::{Quantity, StockKey};
+use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::request::RequestId;
 use crate::files::error::RowProblem;
 use crate::files::quoting::quoted;
 use crate::files::read::columns::{ColumnRole, Columns};
-use crate::files::read::rows::Row;
+use crate::files::read::options::Options;
+use crate::files::read::rows::{Row, RowEntry};
 use crate::inventory::{Error, Inventory};
 
-/// The units that earlier imports of a delivery have added to records.
+/// The units that earlier imports of a delivery have added, by variant and warehouse.
 #[derive(Debug, Default)]
-pub(super) struct BookedUnits(HashMap<StockKey, Quantity>);
+pub(super) struct BookedUnits {
+    units: BTreeMap<Id, BTreeMap<Id, Quantity>>,
+    /// The lines that would book one of these variants in a further warehouse.
+    further_rows: Vec<(u64, Id)>,
+}
 
 impl BookedUnits {
-    pub(super) async fn read(
-        inventory: &Inventory,
-        delivery: &Reference,
-        keys: impl Iterator<Item = StockKey>,
-    ) -> Result<Self, Error> {
-        let mut ids = Vec::from_iter(keys.map(|key| request_id(delivery, key)));
-        if ids.is_empty() {
-            return Ok(Self::default());
+    pub(super) async fn read(inventory: &Inventory, options: &Options) -> Result<Self, Error> {
+        let mut booked = Self::default();
+        if let Some(delivery) = &options.add {
+            let (store, prefix) = (inventory.instance().store(), request_id_prefix(delivery));
+            for (key, units) in store.quantities_of_requests(&prefix).await? {
+                let warehouses = booked.units.entry(key.variant_id).or_default();
+                warehouses.insert(key.warehouse_id, units);
+            }
         }
-        // Sort the ids, so that the database reads each page of its index only once.
-        ids.sort_unstable();
-        let entries = inventory.instance().store().find_requests(&ids).await?;
-        let units = entries.into_iter().map(|entry| (entry.key, entry.quantity));
-        Ok(Self(units.collect()))
+        Ok(booked)
+    }
+
+    pub(super) fn note_row(&mut self, entry: &RowEntry<ResolvedRow>) {
+        if let Some(ResolvedRow {
+            row,
+            variant_id: Some(variant_id),
+            ..
+        }) = entry.valid_row()
+            && let Some(warehouses) = self.units.get(variant_id)
+            && !warehouses.contains_key(&row.name.warehouse_id)
+            && row.quantity.is_some_and(|units| units.get() > 0)
+        {
+            self.further_rows.push((row.line, *variant_id));
+        }
+    }
+
+    /// Objects to the rows whose units may be booked already, in a warehouse that is not `named`.
+    pub(super) fn check_other_warehouses(&self, named: &BTreeSet<Id>, to: &mut Objections) {
+        for (line, variant_id) in &self.further_rows {
+            if self.units[variant_id]
+                .keys()
+                .any(|warehouse| !named.contains(warehouse))
+            {
+                to.raise(*line, Objection::BookedElsewhere);
+            }
+        }
     }
 
     /// Decides a row's outcome by comparing its quantity with what is already booked. The quantity
@@ -52,7 +80,8 @@ impl BookedUnits {
         let Some(units) = row.quantity else {
             return RowOutcome::Blank;
         };
-        match record.and_then(|record| self.0.get(&record.key)) {
+        let booked = |key: StockKey| self.units.get(&key.variant_id)?.get(&key.warehouse_id);
+        match record.and_then(|record| booked(record.key)) {
             Some(booked) if *booked == units => return RowOutcome::Booked,
             Some(booked) => {
                 return RowOutcome::Refused(booked_quantity_conflict(
@@ -62,7 +91,7 @@ impl BookedUnits {
                     columns,
                 ));
             }
-            None if units.get() == 0 && record.is_some() => return RowOutcome::Unchanged(None),
+            None if units.get() == 0 && record.is_some() => return RowOutcome::Unchanged,
             None => {}
         }
         let present = record.map_or(0, |record| record.levels.stock());
@@ -112,15 +141,19 @@ pub(super) fn booked_quantity_conflict(
 ///
 /// NOTE: this must never change, or a later version would book a delivery again.
 pub(super) fn request_id(delivery: &Reference, key: StockKey) -> RequestId {
-    let digest = hex::encode(&Sha256::digest(delivery.as_str())[..13]);
+    let prefix = request_id_prefix(delivery);
     let (variant, warehouse) = (key.variant_id.get(), key.warehouse_id.get());
-    RequestId::new_unchecked(format!("add:{digest}:{variant:016x}:{warehouse:x}"))
+    RequestId::new_unchecked(format!("{prefix}{variant:016x}:{warehouse:x}"))
+}
+
+fn request_id_prefix(delivery: &Reference) -> String {
+    let digest = hex::encode(&Sha256::digest(delivery.as_str())[..13]);
+    format!("add:{digest}:")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::operation::Id;
 
     #[test]
     fn the_request_id_of_an_imported_delivery_is_stable_and_valid() {

@@ -1,65 +1,15 @@
-//! Finds the records that would be set from only some of their rows, because another row is invalid
-//! or has no quantity.
+//! Finds the records that would be set from only some of their rows, because another one is
+//! invalid.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
 
 use super::batches::{ResolvedRow, RowTarget};
-use super::plan::RowPlan;
+use super::objections::{Objection, Objections};
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
-use crate::files::error::RowProblem;
-use crate::files::read::columns::ColumnRole;
 use crate::files::read::file::StockFile;
-use crate::files::read::rows::RecordName;
-
-/// The rows that give their records no units.
-#[derive(Debug, Default)]
-pub(super) struct IncompleteRecords {
-    pub(super) invalid: LinesByRecord,
-    pub(super) uncounted: LinesByRecord,
-}
-
-impl IncompleteRecords {
-    /// If rows are added up, rejects a valid row when an invalid row may list more units for the
-    /// same record.
-    pub(super) fn check(&self, resolved: &ResolvedRow, file: &StockFile) -> Result<(), RowProblem> {
-        let row = &resolved.row;
-        let line = self.invalid.find(&row.name, resolved.variant_id);
-        let Some(line) = line.filter(|_| file.options.sums_repeated_rows()) else {
-            return Ok(());
-        };
-        let cause = format!(
-            "the invalid line {line} may have more units for this record, so none of the record's \
-             rows is applied"
-        );
-        Err(row.problem_in_column(file.columns(), row.name.identifying_role(), cause))
-    }
-
-    /// Warns if a record is set although one of its rows gives it no units. The warning has no
-    /// topic, so that every such record is named.
-    pub(super) fn warning(&self, plan: &RowPlan, file: &StockFile) -> Option<RowProblem> {
-        let (row, columns) = (&plan.row, file.columns());
-        let is_sum_of_expected = plan.creates_record() && !columns.is_export();
-        if row.quantity.is_none() && !is_sum_of_expected {
-            return None;
-        }
-        let stored = plan.record.map(|record| record.key.variant_id);
-        let find = |lines: &LinesByRecord| lines.find(&row.name, stored.or(row.name.variant_id));
-        let (line, reason) = match find(&self.invalid) {
-            Some(line) => (
-                line,
-                format!("is invalid. {}", file.advice_for_repeated_skus()),
-            ),
-            None => (
-                find(&self.uncounted)?,
-                "has no quantity; enter its units, or 0".to_owned(),
-            ),
-        };
-        let cause = format!("{} is set without line {line}, which {reason}", row.name);
-        Some(row.problem_in_column(columns, ColumnRole::Quantity, cause))
-    }
-}
+use crate::files::read::rows::RowEntry;
 
 /// How a row refers to a variant. SKUs are tracked as well as ids, because a new SKU may only get
 /// its variant during the import.
@@ -69,15 +19,18 @@ enum VariantRef<'a> {
     Id(Id),
 }
 
-/// For each record, the first of some lines that may refer to it. Only the hash of the variant and
-/// the warehouse is stored. Without a warehouse, the line may refer to any record of the variant.
 #[derive(Debug, Default)]
-pub(super) struct LinesByRecord {
+pub(super) struct InvalidRows {
     hasher: RandomState,
+    /// For each record, the first invalid line that may refer to it. Only the hash of the variant
+    /// and the warehouse is stored. Without a warehouse, the line may refer to any record of the
+    /// variant.
     lines: HashMap<u64, u64>,
+    /// The last line that names an item, if it is valid.
+    above: Option<u64>,
 }
 
-impl LinesByRecord {
+impl InvalidRows {
     pub(super) fn add(&mut self, targets: &[RowTarget]) {
         for target in targets {
             let ids = target.variant_ids.iter().copied().map(VariantRef::Id);
@@ -88,14 +41,38 @@ impl LinesByRecord {
         }
     }
 
-    fn find(&self, name: &RecordName, variant_id: Option<Id>) -> Option<u64> {
+    /// If rows are added up, a row without a SKU may have more units for the row above it, because
+    /// reports often print a SKU only once.
+    pub(super) fn check_row_above(
+        &mut self,
+        entry: &RowEntry<ResolvedRow>,
+        file: &StockFile,
+        to: &mut Objections,
+    ) {
+        let line = entry.line;
+        if !entry.lacks_sku_and_id {
+            self.above = entry.valid_row().map(|_| line);
+        } else if let Some(above) = self.above
+            && entry.content.is_err()
+            && entry.label.is_none()
+            && file.options.sums_repeated_rows()
+        {
+            to.raise(above, Objection::Incomplete { line });
+        }
+    }
+
+    pub(super) fn objection_to(&self, resolved: &ResolvedRow) -> Option<Objection> {
         if self.lines.is_empty() {
             return None;
         }
+        let name = &resolved.row.name;
         let sku = name.sku.as_ref().map(VariantRef::Sku);
-        let variants = sku.into_iter().chain(variant_id.map(VariantRef::Id));
+        let variants = sku
+            .into_iter()
+            .chain(resolved.variant_id.map(VariantRef::Id));
         let mut records =
             variants.flat_map(|variant| [(variant, Some(name.warehouse_id)), (variant, None)]);
-        records.find_map(|record| self.lines.get(&self.hasher.hash_one(record)).copied())
+        let &line = records.find_map(|record| self.lines.get(&self.hasher.hash_one(record)))?;
+        Some(Objection::Incomplete { line })
     }
 }

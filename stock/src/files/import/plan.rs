@@ -7,7 +7,7 @@ use super::own_changes::OwnChanges;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::plural::count_of;
 use crate::domain::record::StockRecord;
-use crate::files::error::RowProblem;
+use crate::files::error::{RowProblem, Topic};
 use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
 use crate::files::read::options::BelowCommitted;
@@ -19,13 +19,14 @@ use crate::store::PageSize;
 #[derive(Debug)]
 pub(crate) enum RowOutcome {
     Changed(Box<RowPlan>),
-    /// The record has this stock already. A count keeps its plan, because the row may still need a
-    /// warning.
-    Unchanged(Option<Box<RowPlan>>),
+    /// The record has this stock already.
+    Unchanged,
     /// Another import of the same delivery has already added this row's units.
     Booked,
     /// The row has no quantity, and leaves its record alone.
     Blank,
+    /// The row is the total of all rows above it, and is skipped.
+    ClosingTotal,
     /// The row duplicates an earlier one, or its units were summed into an earlier one.
     Repeated,
     /// The record exists, and the import only creates records.
@@ -100,6 +101,23 @@ impl RowPlan {
         own.former_products.extend(moved);
     }
 
+    /// Warns if open orders hold more units than the file says exist.
+    pub(super) fn shortage_warning(&self, columns: &Columns) -> Option<RowProblem> {
+        self.has_shortage.then(|| {
+            let cause = format!(
+                "orders hold more of {} than this quantity, and keep their units. If an order \
+                 expires or is cancelled, its units go back on sale, so `unlock` or `release` the \
+                 missing units in the same basket as a fresh count (see \"A shortage\" in \
+                 docs/recipes.md)",
+                self.row.name
+            );
+            let warning = self
+                .row
+                .problem_in_column(columns, ColumnRole::Quantity, cause);
+            warning.with_topic(Topic::Shortage)
+        })
+    }
+
     /// The record whose stock is reset, if there is one.
     pub(crate) fn record_to_reset(&self) -> Option<StockRecord> {
         let differs = |record: &StockRecord| record.levels.stock() != self.stock.get();
@@ -171,7 +189,7 @@ pub(super) async fn decide_row_outcome(
     Ok(if sets_stock || plan.assigns_sku || regroups.is_some() {
         RowOutcome::Changed(Box::new(plan))
     } else if quantity.is_some() || has_only_products {
-        RowOutcome::Unchanged(Some(Box::new(plan)))
+        RowOutcome::Unchanged
     } else {
         RowOutcome::Blank
     })

@@ -5,188 +5,146 @@ use std::collections::{HashMap, HashSet};
 use std::hash::BuildHasher as _;
 use std::ops::Add;
 
-use super::batches::ResolvedRow;
+use super::batches::{ResolvedRow, RowTarget};
 use super::claims::{LineClaim, LineClaims};
-use super::subtotals::{Part, SubtotalFinder};
+use super::objections::{Objection, Objections};
+use super::totals::{Shelf, check_shelves};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
-use crate::files::error::RowProblem;
 use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
-use crate::files::read::rows::{HeldBackUnits, Row};
-use crate::files::read::sums::Label;
+use crate::files::read::rows::SignedUnits;
+use crate::files::read::totals::Mark;
 
-/// How a row relates to other rows about the same record, variant or SKU.
+/// How a row relates to the other rows for its record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RowRelation {
     /// The row duplicates an earlier one, or its units were summed into an earlier one.
     Repeat,
-    /// The row in the `first` line has the same values, but differs in other cells.
-    Similar { first: u64 },
     /// The row represents all rows for its record, and these are their summed units.
     Total(RowUnits),
-    /// The row is the sum of other rows for its record, as this `label` shows.
-    Subtotal { label: Label },
-    /// The row in this `line` has a negative number whose size is unknown.
-    Unsummable { line: u64 },
-    /// The row in the `other` line has another value in the column with this role.
-    Contradiction { other: u64, role: ColumnRole },
-}
-
-impl RowRelation {
-    pub(super) fn is_invalid(&self) -> bool {
-        matches!(
-            self,
-            Self::Contradiction { .. } | Self::Unsummable { .. } | Self::Subtotal { .. }
-        )
-    }
 }
 
 /// What a comparison of the rows has found, by line number.
 #[derive(Debug, Default)]
 pub(super) struct Repeats {
     pub(super) relations: HashMap<u64, RowRelation>,
-    /// The rows that are counted although they may be subtotals, each with its label if it has
-    /// one.
-    pub(super) doubtful: HashMap<u64, Option<Label>>,
-    /// The units held back by a row, and by all other rows that it represents.
-    pub(super) held_back: HashMap<u64, Vec<HeldBackUnits>>,
-    /// The first product that the file gives a row's variant, if the row has none or another one.
+    /// The product that the file gives a row's variant, if the row itself has none.
     pub(super) products: HashMap<u64, Id>,
 }
 
+/// What one row contributes to a sum.
+#[derive(Debug, Clone, Default)]
+struct Part {
+    /// `None` if a negative number cannot be read exactly.
+    units: Option<SignedUnits>,
+    marks: Vec<Mark>,
+}
+
 impl Repeats {
-    /// Removes a record's subtotals from its rows, and returns the rest, which is never empty.
-    fn set_subtotals_aside(
-        &mut self,
-        parts: &[LineClaim<Part>],
-        finder: &SubtotalFinder,
-    ) -> Vec<LineClaim<Part>> {
-        let subtotals = finder.subtotals(parts);
-        let mut counted = parts.to_vec();
-        if subtotals.len() == parts.len() {
-            // With nothing to sum up, the labels may be names after all.
-            let labelled = subtotals
-                .into_iter()
-                .map(|(line, label)| (line, Some(label)));
-            self.doubtful.extend(labelled);
-            return counted;
-        }
-        counted.retain(|part| !subtotals.contains_key(&part.line));
-        for (line, label) in subtotals {
-            self.relations.insert(line, RowRelation::Subtotal { label });
-        }
-        self.doubtful.extend(finder.doubtful_rows(&counted));
-        counted
-    }
-
     /// Lets the first of a record's rows represent the sum of all.
-    fn add_up(&mut self, parts: &[LineClaim<Part>], columns: &Columns) {
-        let relations = &mut self.relations;
-        relations.extend(parts.iter().map(|part| (part.line, RowRelation::Repeat)));
-        relations.insert(
-            parts[0].line,
-            RowRelation::Total(RowUnits::total(parts, columns)),
-        );
-        if let Some(&LineClaim { line, .. }) = parts.iter().find(|part| part.detail.units.is_none())
-        {
-            let relation = RowRelation::Unsummable { line };
-            relations.extend(parts.iter().map(|part| (part.line, relation)));
-        }
-        relations.extend(find_contradictions(parts, ColumnRole::ProductId));
-        self.move_held_back_units_to_first_row(parts);
-    }
-
-    /// Finds the first product in the rows of one variant. If the import regroups, they must all
-    /// agree on it.
-    fn share_product(&mut self, claims: &[LineClaim<Option<Id>>], file: &StockFile) {
-        let regroups = file.options.regroup;
-        let is_valid = |line| {
-            !self
-                .relations
-                .get(&line)
-                .is_some_and(RowRelation::is_invalid)
-        };
-        let mut claims = claims.to_vec();
-        claims.retain(|claim| regroups || is_valid(claim.line));
-        let named = Vec::from_iter(
-            claims
-                .iter()
-                .copied()
-                .filter(|claim| claim.detail.is_some()),
-        );
-        let Some(product_id) = named.first().and_then(|claim| claim.detail) else {
+    fn add_up(&mut self, rows: &[LineClaim<Part>], columns: &Columns, to: &mut Objections) {
+        let has_units = |row: &&LineClaim<Part>| row.detail.units != Some(SignedUnits::default());
+        let parts = Vec::from_iter(rows.iter().filter(has_units).cloned());
+        let Some(first) = parts.first() else {
             return;
         };
-        let contradictions = find_contradictions(&named, ColumnRole::ProductId);
-        if regroups && !contradictions.is_empty() {
-            self.relations.extend(contradictions);
-            return;
-        }
-        let others = claims
-            .iter()
-            .filter(|claim| claim.detail != Some(product_id));
-        self.products
-            .extend(others.map(|claim| (claim.line, product_id)));
-    }
-
-    fn move_held_back_units_to_first_row<T>(&mut self, rows: &[LineClaim<T>]) {
-        for row in &rows[1..] {
-            if let Some(units) = self.held_back.remove(&row.line) {
-                self.held_back
-                    .entry(rows[0].line)
-                    .or_default()
-                    .extend(units);
+        let Some(total) = RowUnits::total(&parts, columns) else {
+            return to.raise(first.line, Objection::SumTooLarge);
+        };
+        let repeated = parts.iter().map(|part| (part.line, RowRelation::Repeat));
+        self.relations.extend(repeated);
+        self.relations.insert(first.line, RowRelation::Total(total));
+        raise_contradictions(&parts, ColumnRole::ProductId, to);
+        check_shelves(&shelves(&parts), to);
+        for row in rows {
+            let Some(SignedUnits { quantity, expected }) = row.detail.units else {
+                to.raise(row.line, Objection::Unsummable);
+                continue;
+            };
+            // In an export, `expected` is the whole record's stock, and cannot replace a count.
+            let is_gap = if columns.is_export() {
+                total.quantity.is_some()
+            } else {
+                expected.is_none()
+            };
+            if quantity.is_none() && is_gap {
+                to.raise(row.line, Objection::Gap);
             }
         }
     }
+
+    /// Lets the first of a record's rows represent the others, which must agree with it.
+    fn keep_first(&mut self, rows: &[LineClaim<u64>], to: &mut Objections) {
+        raise_contradictions(rows, ColumnRole::Quantity, to);
+        for (line, other) in differing_lines(rows, |row| row.detail) {
+            to.raise(line, Objection::Similar { other });
+        }
+        let repeated = rows[1..].iter().map(|row| (row.line, RowRelation::Repeat));
+        self.relations.extend(repeated);
+    }
+
+    /// Gives the product in some rows of a variant to those that have none.
+    fn share_product(
+        &mut self,
+        rows: &[LineClaim<Option<Id>>],
+        file: &StockFile,
+        to: &mut Objections,
+    ) {
+        let (named, others): (Vec<_>, Vec<_>) =
+            rows.iter().copied().partition(|row| row.detail.is_some());
+        let Some(product_id) = named.first().and_then(|row| row.detail) else {
+            return;
+        };
+        // An export must load as it is, even if its shop has given a variant two products.
+        if file.options.regroup || !file.columns().is_surely_export() {
+            raise_contradictions(&named, ColumnRole::ProductId, to);
+        }
+        self.products
+            .extend(others.iter().map(|row| (row.line, product_id)));
+    }
+}
+
+fn shelves(parts: &[LineClaim<Part>]) -> Vec<Shelf<'_>> {
+    let shelves = parts.iter().map(|part| {
+        let units = part.detail.units.unwrap_or_default();
+        Shelf {
+            line: part.line,
+            units: units.quantity.or(units.expected).map_or(0, i128::from),
+            marks: &part.detail.marks,
+        }
+    });
+    shelves.collect()
 }
 
 /// The summed units of a record's rows.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct RowUnits {
-    quantity: Option<u64>,
-    expected: Option<u64>,
+    pub(super) quantity: Option<Quantity>,
+    pub(super) expected: Option<Quantity>,
 }
 
 impl RowUnits {
     /// Sums the rows of one record, and raises a negative sum to zero. In an export, every row
     /// repeats the stock of the whole record, so `expected` is not summed. In other files, a row
-    /// without a count contributes its expected units instead.
-    fn total(parts: &[LineClaim<Part>], columns: &Columns) -> Self {
+    /// without a count contributes its expected units instead. `None` if a sum is too large.
+    fn total(parts: &[LineClaim<Part>], columns: &Columns) -> Option<Self> {
         let parts = || parts.iter().filter_map(|claim| claim.detail.units);
         let counted = sum_or_zero(parts().filter_map(|part| part.quantity));
         let expected = parts().filter_map(|part| part.expected);
-        if columns.is_export() {
-            return Self {
-                quantity: counted,
-                expected: sum_or_zero(expected.max()),
-            };
-        }
-        let counted_or_expected = parts().filter_map(|part| part.quantity.or(part.expected));
-        Self {
-            quantity: counted.and(sum_or_zero(counted_or_expected)),
-            expected: sum_or_zero(expected),
-        }
-    }
-
-    /// Replaces the units of a row.
-    pub(super) fn overwrite_units_of(
-        self,
-        row: &mut Row,
-        columns: &Columns,
-    ) -> Result<(), RowProblem> {
-        let checked = |units: Option<u64>| {
-            units.map(Quantity::new).transpose().map_err(|error| {
-                let cause = format!("the sum of this record's rows is too large: {error}");
-                row.problem_in_column(columns, ColumnRole::Quantity, cause)
-            })
+        let (quantity, expected) = if columns.is_export() {
+            (counted, sum_or_zero(expected.max()))
+        } else {
+            let counted_or_expected = parts().filter_map(|part| part.quantity.or(part.expected));
+            (
+                counted.and(sum_or_zero(counted_or_expected)),
+                sum_or_zero(expected),
+            )
         };
-        let quantity = checked(self.quantity)?;
-        let expected = checked(self.expected)?;
-        row.quantity = quantity;
-        row.expected = expected;
-        Ok(())
+        Some(Self {
+            quantity: quantity.map(Quantity::new).transpose().ok()?,
+            expected: expected.map(Quantity::new).transpose().ok()?,
+        })
     }
 }
 
@@ -199,14 +157,14 @@ fn sum_or_zero(numbers: impl IntoIterator<Item = i64>) -> Option<u64> {
 /// The claims of all rows so far.
 #[derive(Debug, Default)]
 pub(super) struct RepeatFinder {
-    /// One claim per row, with the hash of the row's cells as its detail. Empty if rows are
-    /// summed.
+    /// One claim per row, with the hash of the row's cells as its detail, or 0 if they do not
+    /// matter. Empty if rows are summed.
     records: LineClaims<u64>,
     /// Empty unless the rows are added up.
     parts: LineClaims<Part>,
-    subtotals: SubtotalFinder,
-    /// By line number, for the rows that hold back any units.
-    held_back: HashMap<u64, Vec<HeldBackUnits>>,
+    /// The rows of each variant, marked if they have no warehouse. Empty unless such rows get a
+    /// default one.
+    variants: LineClaims<Part>,
     variants_of_new_skus: LineClaims,
     new_skus_of_variants: LineClaims,
     products_of_variants: LineClaims<Option<Id>>,
@@ -234,17 +192,28 @@ impl RepeatFinder {
         }
         let record = (variant, row.name.warehouse_id);
         let names = (row.product_id, new_sku);
-        if !row.held_back.is_empty() {
-            self.held_back.insert(row.line, row.held_back.clone());
-        }
+        let part = |marks| Part {
+            units: row.signed,
+            marks,
+        };
         if file.options.sums_repeated_rows() {
-            let (units, empty_cells) = (row.signed, row.subtotal_hints.empty_cells);
             self.parts
-                .add(row.line, record, names, Part { units, empty_cells });
-            self.subtotals.add_labels(row);
+                .add(row.line, record, names, part(row.marks.clone()));
         } else {
-            let values = (row.quantity, row.expected, names);
-            self.records.add(row.line, record, values, cells_hash);
+            // Rows without units give the same stock, whether they are summed or not.
+            let has_units = row
+                .quantity
+                .or(row.expected)
+                .is_some_and(|units| units.get() > 0);
+            let must_be_same = has_units && !file.options.expects_repeated_quantities();
+            let cells = if must_be_same { cells_hash } else { 0 };
+            self.records
+                .add(row.line, record, (row.quantity, row.expected, names), cells);
+        }
+        if let Some(position) = file.warehouse_column_with_default() {
+            let mut marks = row.marks.clone();
+            marks.retain(|mark| *mark == Mark::Empty(position));
+            self.variants.add(row.line, variant, (), part(marks));
         }
         let Some(sku) = new_sku else {
             return;
@@ -255,6 +224,17 @@ impl RepeatFinder {
         }
         if let Some(variant_id) = row.name.variant_id {
             self.new_skus_of_variants.add(row.line, variant_id, sku, ());
+        }
+    }
+
+    /// Records the rows that are part of a sum, but have no units.
+    pub(super) fn add_gaps(&mut self, targets: &[RowTarget]) {
+        for target in targets {
+            let variant = target.variant_ids.first().copied().ok_or(&target.sku);
+            let record = (variant, target.warehouse_id.unwrap_or_default());
+            let (units, marks) = (Some(SignedUnits::default()), Vec::new());
+            self.parts
+                .add(target.line, record, (), Part { units, marks });
         }
     }
 
@@ -270,111 +250,70 @@ impl RepeatFinder {
     }
 
     /// Compares the rows. If they contradict each other, none of them is trusted.
-    pub(super) fn into_repeats(mut self, file: &StockFile) -> Repeats {
-        let columns = file.columns();
-        let mut repeats = Repeats {
-            held_back: self.held_back,
-            ..Repeats::default()
-        };
-        for claims in self.records.by_subject().filter(|claims| claims.len() > 1) {
-            let first = claims[0].line;
-            for claim in &claims[1..] {
-                let relation = if claim.detail == claims[0].detail {
-                    RowRelation::Repeat
-                } else {
-                    RowRelation::Similar { first }
-                };
-                repeats.relations.insert(claim.line, relation);
-            }
-            repeats
-                .relations
-                .extend(find_contradictions(claims, ColumnRole::Quantity));
-            repeats.move_held_back_units_to_first_row(claims);
+    pub(super) fn compare(&mut self, file: &StockFile, to: &mut Objections) -> Repeats {
+        let mut repeats = Repeats::default();
+        for rows in self.variants_of_new_skus.groups() {
+            raise_contradictions(rows, ColumnRole::VariantId, to);
         }
-        for parts in self.parts.by_subject() {
-            self.subtotals.count_votes(parts);
+        for rows in self.new_skus_of_variants.groups() {
+            raise_contradictions(rows, ColumnRole::Sku, to);
         }
-        for parts in self.parts.by_subject().filter(|parts| parts.len() > 1) {
-            let counted = repeats.set_subtotals_aside(parts, &self.subtotals);
-            repeats.add_up(&counted, columns);
+        for rows in self.products_of_variants.groups() {
+            repeats.share_product(rows, file, to);
         }
-        let variants = self.products_of_variants.by_subject();
-        for claims in variants.filter(|claims| claims.len() > 1) {
-            repeats.share_product(claims, file);
+        // Two warehouses often have the same number of units, so a sum needs two other rows.
+        for rows in self.variants.groups().filter(|rows| rows.len() > 2) {
+            check_shelves(&shelves(rows), to);
         }
-        let relations = &mut repeats.relations;
-        for claims in self.variants_of_new_skus.by_subject() {
-            relations.extend(find_contradictions(claims, ColumnRole::VariantId));
+        for rows in self.records.groups() {
+            repeats.keep_first(rows, to);
         }
-        for claims in self.new_skus_of_variants.by_subject() {
-            relations.extend(find_contradictions(claims, ColumnRole::Sku));
+        for rows in self.parts.groups() {
+            repeats.add_up(rows, file.columns(), to);
         }
         repeats
+    }
+
+    /// Objects to all rows of each record that has an objection to one of them.
+    pub(super) fn extend_to_whole_records(&mut self, to: &mut Objections) {
+        fn extend<T>(rows: &[LineClaim<T>], to: &mut Objections) {
+            let lines = rows.iter().map(|row| row.line);
+            if let Some(line) = lines.clone().find(|line| to.to_rows.contains_key(line)) {
+                lines.for_each(|other| to.raise(other, Objection::Incomplete { line }));
+            }
+        }
+        self.records.groups().for_each(|rows| extend(rows, to));
+        self.parts.groups().for_each(|rows| extend(rows, to));
     }
 }
 
 /// Whether a row gives its variant a product, or needs one from the variant's other rows.
 fn gives_or_takes_product(resolved: &ResolvedRow, file: &StockFile) -> bool {
-    let is_new = resolved.record.is_none();
-    if file.options.regroup {
-        return is_new || resolved.row.product_id.is_some();
-    }
-    // A stored product comes first, unless it is only the default, which is the variant's id.
-    let other = resolved.other_product;
-    let is_overruled = other.is_some() && other != resolved.variant_id;
-    is_new && !is_overruled && file.columns().position(ColumnRole::ProductId).is_some()
+    let has_products = file.columns().position(ColumnRole::ProductId).is_some();
+    let regroups = file.options.regroup && resolved.row.product_id.is_some();
+    (has_products && resolved.record.is_none()) || regroups
 }
 
-/// Pairs each line with a line that contradicts it. Returns nothing if all the values agree.
-fn find_contradictions<T>(claims: &[LineClaim<T>], role: ColumnRole) -> Vec<(u64, RowRelation)> {
-    let first = &claims[0];
-    let Some(second) = claims.iter().find(|claim| claim.value != first.value) else {
+fn raise_contradictions<T>(rows: &[LineClaim<T>], role: ColumnRole, to: &mut Objections) {
+    for (line, other) in differing_lines(rows, |row| row.value) {
+        to.raise(line, Objection::Contradiction { other, role });
+    }
+}
+
+/// Pairs the line of each row with one that has another value. Returns nothing if all agree.
+fn differing_lines<T>(rows: &[LineClaim<T>], value: fn(&LineClaim<T>) -> u64) -> Vec<(u64, u64)> {
+    let first = &rows[0];
+    let Some(second) = rows.iter().find(|row| value(row) != value(first)) else {
         return Vec::new();
     };
-    let relation = |claim: &LineClaim<T>| {
-        let other = if claim.value == first.value {
-            second.line
+    let other = |row| {
+        if value(row) == value(first) {
+            second
         } else {
-            first.line
-        };
-        (claim.line, RowRelation::Contradiction { other, role })
+            first
+        }
     };
-    claims.iter().map(relation).collect()
-}
-
-/// The message for a [`RowRelation::Contradiction`].
-pub(super) fn contradiction_problem(
-    row: &Row,
-    other: u64,
-    role: ColumnRole,
-    file: &StockFile,
-) -> RowProblem {
-    let columns = file.columns();
-    let what = match role {
-        ColumnRole::VariantId => "gives this SKU another variant",
-        ColumnRole::Sku => "gives this variant another SKU",
-        ColumnRole::ProductId => "gives this variant another product or SKU",
-        _ => &format!(
-            "has the same record with different values. {}",
-            file.advice_for_repeated_skus()
-        ),
-    };
-    let ids = if role == ColumnRole::Sku {
-        ColumnRole::VariantId
-    } else {
-        role
-    };
-    let cause = columns.with_supplier_id_advice(ids, format_args!("line {other} {what}"));
-    row.problem_in_column(columns, role, cause)
-}
-
-/// The message for a [`RowRelation::Unsummable`].
-pub(super) fn unsummable_problem(row: &Row, line: u64, columns: &Columns) -> RowProblem {
-    let cause = format!(
-        "the negative number in line {line} cannot be read as whole units, so none of this \
-         record's rows is applied; correct it, or name the file's decimal mark with --decimal"
-    );
-    row.problem_in_column(columns, row.name.identifying_role(), cause)
+    rows.iter().map(|row| (row.line, other(row).line)).collect()
 }
 
 #[cfg(test)]
@@ -410,10 +349,15 @@ mod tests {
             repeats.add(&resolved, entry.cells_hash, &file);
         }
         let total = RowRelation::Total(RowUnits {
-            quantity: Some(12),
+            quantity: Quantity::new(12).ok(),
             expected: None,
         });
         let expected = HashMap::from([(2, total), (3, RowRelation::Repeat)]);
-        assert_eq!(repeats.into_repeats(&file).relations, expected);
+        assert_eq!(
+            repeats
+                .compare(&file, &mut Objections::new(&options))
+                .relations,
+            expected
+        );
     }
 }

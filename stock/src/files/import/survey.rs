@@ -1,50 +1,77 @@
-//! The first pass of an import. It changes nothing.
+//! The first pass of an import. It changes nothing, and finds every reason not to apply the file.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
-use super::batches::{BatchReader, Listing};
-use super::incomplete::IncompleteRecords;
-use super::lookalikes::{Lookalikes, NewSkus};
-use super::repeats::{RepeatFinder, Repeats, RowRelation};
-use crate::domain::operation::{Id, StockKey};
+use super::absent::AbsentRecords;
+use super::again::{List, RepeatedListCheck};
+use super::batches::{BatchReader, Listing, ResolvedRow};
+use super::delivery::BookedUnits;
+use super::held_back::HeldBackCheck;
+use super::incomplete::InvalidRows;
+use super::new_skus::NewSkus;
+use super::objections::{Objection, Objections};
+use super::repeats::{RepeatFinder, Repeats};
+use super::totals::TotalsCheck;
+use crate::domain::operation::Id;
 use crate::files::read::file::StockFile;
-use crate::files::read::rows::RecordName;
+use crate::files::read::options::Absent;
+use crate::files::read::reader::ReadSummary;
+use crate::files::read::rows::RowEntry;
 use crate::inventory::{Error, Inventory, Selection};
 use crate::store::{MAX_PAGE, PageSize};
+
+/// Whether a file may be applied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Sound,
+    /// Only `--skip-invalid` applies the other rows.
+    InvalidRows,
+    DoubtfulFile,
+}
 
 /// The findings of the first pass, which can only be known after reading the whole file.
 #[derive(Debug)]
 pub(crate) struct FirstPassFindings {
+    pub(crate) verdict: Verdict,
     pub(super) from_line: u64,
+    pub(super) objections: Objections,
+    pub(super) invalid: InvalidRows,
     pub(super) repeats: Repeats,
-    pub(super) lookalikes: HashMap<u64, String>,
-    pub(super) incomplete: IncompleteRecords,
-    pub(crate) stock: StockBeforeImport,
-    /// Whether a row in `from_line` or later is invalid.
-    pub(crate) has_invalid_rows: bool,
-    /// The warehouses of the file that have a number.
-    pub(crate) warehouses: BTreeSet<Id>,
-    /// The first few warehouse names that are neither numbers nor mapped with `--warehouse`.
-    pub(crate) unnumbered: Vec<String>,
-    /// The first unreadable line that might refer to one of the absent records.
-    pub(crate) unreadable: Option<u64>,
+    /// The line of the total below all other rows.
+    pub(super) closing_total: Option<u64>,
+    pub(super) booked: BookedUnits,
+    pub(super) list: List,
+    pub(crate) absent: AbsentRecords,
+    /// The first line that keeps `--absent zero` from removing units, because it may be meant for
+    /// one of the absent records.
+    pub(crate) line_blocking_removals: Option<u64>,
+    /// The warehouses that have records.
+    pub(crate) stored_warehouses: BTreeSet<Id>,
+    pub(crate) seen: ReadSummary,
 }
 
-/// What the inventory contains before the import.
-#[derive(Debug, Default)]
-pub(crate) struct StockBeforeImport {
-    /// The warehouses that have records.
-    pub(crate) warehouses: BTreeSet<Id>,
-    /// The warehouses that have available units, but are not listed in the file.
-    pub(crate) unlisted_warehouses: BTreeSet<Id>,
-    /// The records in the file's warehouses that have available units but are not listed in the
-    /// file.
-    pub(crate) absent: Vec<StockKey>,
-    /// A description of the first absent record, for use in messages.
-    pub(crate) first_absent: Option<String>,
-    /// The first line of each record that has available units, and only rows with an empty
-    /// quantity.
-    pub(crate) lines_without_quantity: Vec<u64>,
+/// The checks that look at one row after another.
+#[derive(Default)]
+struct RowChecks {
+    held_back: HeldBackCheck,
+    totals: TotalsCheck,
+    new_skus: NewSkus,
+    again: RepeatedListCheck,
+    repeats: RepeatFinder,
+    invalid: InvalidRows,
+}
+
+impl RowChecks {
+    fn add(&mut self, entry: &RowEntry<ResolvedRow>, file: &StockFile, to: &mut Objections) {
+        self.totals.add(entry, to);
+        self.invalid.check_row_above(entry, file, to);
+        if let Some(resolved) = entry.valid_row() {
+            self.held_back.add(resolved, file, to);
+            self.new_skus.add(resolved, to);
+            self.again.add(resolved, &file.options);
+            self.repeats.add(resolved, entry.cells_hash, file);
+        }
+    }
 }
 
 impl FirstPassFindings {
@@ -57,85 +84,104 @@ impl FirstPassFindings {
         from_line: u64,
         progress: impl Fn(),
     ) -> anyhow::Result<Self> {
+        let options = &file.options;
         let mut batches = BatchReader::new(inventory, file)?;
         // A delivery does not list the stock of a warehouse, so no record is absent from it.
-        batches.listing = file.options.add.is_none().then(Listing::default);
-        let mut repeats = RepeatFinder::default();
-        let mut new_skus = NewSkus::default();
-        let mut incomplete = IncompleteRecords::default();
-        let mut has_invalid_rows = false;
-        while let Some(batch) = batches.next(0).await? {
+        batches.listing = options.add.is_none().then(Listing::default);
+        let mut booked = BookedUnits::read(inventory, options).await?;
+        let (mut checks, mut objections) = (RowChecks::default(), Objections::new(options));
+        let mut invalid_lines = Vec::new();
+        while let Some(mut batch) = batches.next(0).await? {
             for entry in &batch.entries {
-                has_invalid_rows |= entry.content.is_err() && entry.line >= from_line;
-                let Some(resolved) = entry.valid_row() else {
-                    continue;
-                };
-                repeats.add(resolved, entry.cells_hash, file);
-                if let Some(sku) = &resolved.new_sku {
-                    new_skus.add(entry.line, sku);
+                checks.add(entry, file, &mut objections);
+                booked.note_row(entry);
+                if entry.content.is_err() && entry.line >= from_line {
+                    invalid_lines.push(entry.line);
                 }
             }
-            incomplete.invalid.add(&batch.invalid_targets);
-            incomplete.uncounted.add(&batch.uncounted_targets);
+            let targets = &mut batch.invalid_targets;
+            targets.retain(|target| target.line >= from_line || options.sums_repeated_rows());
+            checks.invalid.add(targets);
+            checks.repeats.add_gaps(&batch.uncounted_targets);
             progress();
         }
-        let mut repeats = repeats.into_repeats(file);
-        repeats.relations.retain(|line, _| *line >= from_line);
-        let seen = batches.rows.seen;
-        let mut lookalikes = new_skus.into_lookalikes();
-        let listing = batches.listing.unwrap_or_default();
+        let (seen, mut listing) = (batches.rows.seen, batches.listing.unwrap_or_default());
+        let repeats = checks.repeats.compare(file, &mut objections);
+        booked.check_other_warehouses(&seen.warehouses, &mut objections);
+        let (stored_warehouses, absent) =
+            compare_with_stock(inventory, &mut listing, checks.new_skus, &mut objections).await?;
+        let closing_total = checks.totals.into_closing_total(&mut objections);
+        let mut line_blocking_removals = None;
+        if options.absent == Absent::Zero {
+            absent.check(file, &listing, &seen.warehouses, &mut objections);
+            let unclear = objections.lines_with_doubtful_sku().chain(seen.unreadable);
+            line_blocking_removals = unclear.min().filter(|_| !absent.keys.is_empty());
+        }
+        checks.repeats.extend_to_whole_records(&mut objections);
+        let list = checks.again.into_list(inventory, &mut objections).await?;
+        objections.to_rows.retain(|line, _| *line >= from_line);
+        let has_invalid_rows = invalid_lines
+            .iter()
+            .any(|line| Some(*line) != closing_total)
+            || !objections.to_rows.is_empty()
+            || line_blocking_removals.is_some();
+        let verdict = if objections.concern_whole_file() {
+            Verdict::DoubtfulFile
+        } else if has_invalid_rows {
+            Verdict::InvalidRows
+        } else {
+            Verdict::Sound
+        };
         Ok(Self {
+            verdict,
             from_line,
-            has_invalid_rows: has_invalid_rows
-                || repeats.relations.values().any(RowRelation::is_invalid),
+            objections,
+            invalid: checks.invalid,
             repeats,
-            incomplete,
-            stock: StockBeforeImport::read(inventory, listing, &mut lookalikes).await?,
-            lookalikes: lookalikes.similar_skus,
-            warehouses: seen.warehouses,
-            unnumbered: seen.unnumbered,
-            unreadable: seen.unreadable,
+            closing_total,
+            booked,
+            list,
+            absent,
+            line_blocking_removals,
+            stored_warehouses,
+            seen,
         })
+    }
+
+    /// The messages about the file as a whole.
+    pub(crate) fn doubts_about_file(&self) -> &[String] {
+        &self.objections.to_file
+    }
+
+    pub(super) fn objection_to(&self, entry: &RowEntry<ResolvedRow>) -> Option<Objection> {
+        let own = self.objections.to_rows.get(&entry.line).cloned();
+        let own = own.filter(|_| entry.content.is_ok());
+        own.or_else(|| self.invalid.objection_to(entry.valid_row()?))
     }
 }
 
-impl StockBeforeImport {
-    /// Reads all records, and compares their SKUs with the new ones.
-    async fn read(
-        inventory: &Inventory,
-        mut listing: Listing,
-        lookalikes: &mut Lookalikes,
-    ) -> Result<Self, Error> {
-        listing.records.sort_unstable();
-        let all = Selection::all();
-        let size = PageSize::clamped(MAX_PAGE);
-        let mut stock = Self::default();
-        let mut cursor = Some(0);
-        while cursor.is_some() {
-            let page = inventory.list(&all, cursor, size).await?;
-            for record in &page.items {
-                if let Some(sku) = &record.sku {
-                    lookalikes.compare_with_stored_sku(sku);
-                }
-                let key = record.item.key;
-                stock.warehouses.insert(key.warehouse_id);
-                if record.item.levels.available() == 0 {
-                    continue;
-                }
-                if !listing.warehouses.contains(&key.warehouse_id) {
-                    stock.unlisted_warehouses.insert(key.warehouse_id);
-                } else if listing.records.binary_search(&key).is_ok() {
-                    continue;
-                } else if let Some(&line) = listing.empty_rows.get(&key) {
-                    stock.lines_without_quantity.push(line);
-                } else {
-                    stock.absent.push(key);
-                    let words = || RecordName::of(record).to_string();
-                    stock.first_absent.get_or_insert_with(words);
-                }
+/// Reads all records. Returns their warehouses, and those that the file leaves out.
+async fn compare_with_stock(
+    inventory: &Inventory,
+    listing: &mut Listing,
+    mut new_skus: NewSkus,
+    to: &mut Objections,
+) -> Result<(BTreeSet<Id>, AbsentRecords), Error> {
+    listing.records.sort_unstable();
+    new_skus.sort();
+    let (all, size) = (Selection::all(), PageSize::clamped(MAX_PAGE));
+    let (mut warehouses, mut absent) = (BTreeSet::new(), AbsentRecords::default());
+    let mut cursor = Some(0);
+    while cursor.is_some() {
+        let page = inventory.list(&all, cursor, size).await?;
+        for record in &page.items {
+            if let Some(sku) = &record.sku {
+                new_skus.compare_with_stored_sku(sku, to);
             }
-            cursor = page.next;
+            warehouses.insert(record.item.key.warehouse_id);
+            absent.add(record, listing);
         }
-        Ok(stock)
+        cursor = page.next;
     }
+    Ok((warehouses, absent))
 }

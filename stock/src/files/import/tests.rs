@@ -44,12 +44,12 @@ fn random_rows(variant: u64, rng: &mut StdRng) -> Vec<String> {
         ];
         let units = choices.choose(rng).unwrap();
         sum += units.parse().unwrap_or(0);
-        let [unavailable, committed] = [(); 2].map(|()| 2 * u8::from(rng.random_ratio(1, 5)));
+        let [unavailable, committed] = [(); 2].map(|()| 2 * u8::from(rng.random_ratio(1, 10)));
         rows.push(format!(
             "{variant},{shelf},{units},{unavailable},{committed}"
         ));
     }
-    if let Some(label) = ["Total", "Zwischensumme", ""].get(rng.random_range(0..6)) {
+    if let Some(label) = ["Total", "Zwischensumme", ""].get(rng.random_range(0..9)) {
         rows.push(format!("{variant},{label},{sum},0,0"));
     }
     rows
@@ -146,7 +146,7 @@ async fn apply_like_dry_run(
 /// Applies the valid rows, in batches of a random size. `records` has the rows of each variant.
 async fn import(records: &[Vec<String>], flags: &str, rng: &mut StdRng) -> Vec<Effect> {
     let rows = records.concat().join("\n");
-    let text = format!("variant_id,shelf,On hand,Unavailable,Committed\n{rows}\n");
+    let text = format!("variant_id,shelf,qty,Unavailable,Committed\n{rows}\n");
     let folder = tempfile::tempdir().unwrap();
     let inventory = inventory_with_open_order(&folder).await;
     let batch_size = 1 << rng.random_range(0..=10);
@@ -174,8 +174,10 @@ async fn shuffling_the_rows_of_each_record_changes_neither_the_stock_nor_the_kin
     let mut rng = testkit::seeded_rng();
     for flags in [
         "--repeats=add --absent=zero --below-committed=zero",
+        "--repeats=add --accept=held-back",
         "--repeats=agree",
-        "--add=7",
+        "--accept=held-back",
+        "--add=7 --accept=totals",
     ] {
         let records = Vec::from_iter((0..RECORDS).map(|variant| random_rows(variant, &mut rng)));
         let mut shuffled = records.clone();
@@ -189,13 +191,14 @@ async fn shuffling_the_rows_of_each_record_changes_neither_the_stock_nor_the_kin
                 records[index], shuffled[index]
             );
         }
-        let is_changed = |effect: &&Effect| effect.stock.is_some_and(|stock| stock != 100);
-        assert!(
-            first
-                .iter()
-                .filter(is_changed)
-                .any(|effect| !effect.messages.is_empty())
+        let is_changed = |effect: &Effect| effect.stock.is_some_and(|stock| stock != 100);
+        let (changed, left): (Vec<_>, Vec<_>) = first.into_iter().partition(is_changed);
+        let mut messages = changed.iter().flat_map(|effect| &effect.messages);
+        assert_eq!(
+            messages.find(|text| !text.contains("orders hold more")),
+            None
         );
+        assert!(!changed.is_empty() && left.iter().any(|effect| !effect.messages.is_empty()));
     }
 }
 

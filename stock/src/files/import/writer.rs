@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use super::delivery::{booked_quantity_conflict, request_id};
 use super::plan::{RowOutcome, RowPlan, below_open_orders_problem, plan_removals};
-use super::warnings;
 use crate::domain::code::Code;
 use crate::domain::hold::RejectionReason;
 use crate::domain::levels::LevelsError;
@@ -216,7 +215,7 @@ async fn reset_records(
         match &mut outcomes[positions[index]] {
             RowOutcome::Changed(plan) if may_be_short && error.code() == Code::BelowCommitted => {
                 plan.has_shortage = true;
-                shortages.extend(warnings::shortage_warning(plan, file.columns()));
+                shortages.extend(plan.shortage_warning(file.columns()));
             }
             outcome => refuse_row(outcome, file.columns(), &error),
         }

@@ -2,10 +2,9 @@
 //!
 //! NOTE: a cause should not contain the value, because rows with the same cause share a message.
 
-mod delivery;
-mod groups;
 mod guesses;
 mod held_back;
+mod signs_of_totals;
 
 use std::fmt::Display;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -13,15 +12,15 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use super::columns::{ColumnRole, Columns};
 use super::file::StockFile;
 use super::number::{
-    EMPTY_QUANTITY_WORDS, NO_QUANTITY_WORDS, NumberError, SOLD_OUT_WORDS, has_plus_sign, is_one_of,
-    may_be_rounded, parse_negative_number, parse_whole_number,
+    NO_QUANTITY_WORDS, NOT_STOCKED, NumberError, SOLD_OUT_WORDS, is_one_of, parse_negative_number,
+    parse_whole_number,
 };
 use super::options::Negative;
 use super::rows::{QuantityCell, RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
 use super::source::ENCODING_ADVICE;
-use super::sums::{self, RowsAbove};
 use super::table::{QuoteIssue, TextRow};
+use super::totals::{Label, word_for_totals};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
 use crate::files::error::RowProblem;
@@ -29,36 +28,24 @@ use crate::files::quoting::quoted;
 
 const MISSING_SKU_ERROR: &str = "the row has a quantity, but no SKU or variant_id";
 
-const UNTRACKED_ITEM_WARNING: &str = "the other system does not track this item, but a quantity \
-    of 0 means sold out here; if the item is for sale, enter its quantity";
+const MISSING_QUANTITY_ERROR: &str = "no quantity; enter how many units have arrived, or 0";
 
-const NEGATIVE_QUANTITY_ERROR: &str = "a negative number; --negative zero reads it as 0";
+const NEGATIVE_QUANTITY_ERROR: &str = "a negative number. If it is a change, delete the row and \
+    send a `remove` operation. If it is a stock level, --negative zero reads it as 0";
 
 const NEGATIVE_PART_ERROR: &str = "a negative number; --negative zero subtracts it from the \
     record's other rows, and reads a negative sum as 0";
 
-const PLUS_SIGN_WARNING: &str = "the import sets the stock to this number rather than adding it; \
-    to book a delivery, use --add ID";
+const NEGATIVE_DELIVERY_ERROR: &str =
+    "a negative number; delete the row, and take these units out with a `remove` operation";
 
 const EMPTY_CELL_HINT: &str = "an empty cell leaves the item unchanged, and 0 means sold out";
-
-const ROUNDED_NUMBER_WARNING: &str = "the number's last digits are missing, and are read as \
-    zeros; if a spreadsheet has rounded it, format the column as plain numbers";
 
 const BROKEN_QUOTES_ERROR: &str = "a quote is never closed, or text follows it; double any quote \
     inside a quoted cell, or add --quotes text if the file does not quote its cells";
 
 const EMBEDDED_ROWS_ERROR: &str = "a quoted cell holds whole rows; add --quotes text if its \
     quotes belong to the text, or --quotes csv if it is one cell";
-
-const EMBEDDED_ROWS_WARNING: &str = "a quoted cell may hold whole rows, which are not read; add \
-    --quotes text if its quotes belong to the text, or --quotes csv if it is one cell";
-
-const REPAIRED_QUOTES_WARNING: &str =
-    "a quote is not closed or not doubled, so it is read as text; check that the file is complete";
-
-const SHORT_ROW_WARNING: &str = "this value is read as the quantity, but the row has fewer cells \
-    than the header; if the value belongs to another column, add the missing cells";
 
 /// The text of one row.
 pub(super) struct RowCells<'a> {
@@ -67,18 +54,19 @@ pub(super) struct RowCells<'a> {
     line: u64,
     cells: Vec<&'a str>,
     quote_issue: Option<QuoteIssue>,
-    above: &'a RowsAbove,
+    /// The last value above this row in the column that says whether an item is tracked.
+    tracking_above: &'a str,
 }
 
 impl<'a> RowCells<'a> {
-    pub(super) fn new(file: &'a StockFile, row: &'a TextRow, above: &'a RowsAbove) -> Self {
+    pub(super) fn new(file: &'a StockFile, row: &'a TextRow, tracking_above: &'a str) -> Self {
         Self {
             file,
             columns: file.columns(),
             line: row.line,
             cells: row.cells(),
             quote_issue: row.quote_issue,
-            above,
+            tracking_above,
         }
     }
 
@@ -87,18 +75,10 @@ impl<'a> RowCells<'a> {
     }
 
     pub(super) fn parse_entry(&self) -> RowEntry<Row> {
-        let mut content = self
+        let content = self
             .check_cells_match_columns()
             .and_then(|()| self.parse_row_unless_skipped());
-        if content.is_err() && self.is_totals_row() {
-            content = Err(self.row_problem(sums::TOTALS_ROW_ERROR));
-        }
-        let mut warnings = Vec::from_iter(self.shape_warning().filter(|_| content.is_ok()));
-        if content.is_err() {
-            warnings.extend(self.continued_group_warning());
-        }
         let name = if let Ok(Some(row)) = &content {
-            warnings.extend(self.value_warnings(row));
             Some(row.name.clone())
         } else {
             self.check_cells_match_columns()
@@ -117,25 +97,24 @@ impl<'a> RowCells<'a> {
                 Vec::new()
             },
             quantity_cell: self.quantity_cell(),
+            number: self.signed_number_at(self.position(ColumnRole::Quantity)),
+            label: self.totals_label(),
+            lacks_sku_and_id: !self.has_sku_or_variant_id(),
             cells_hash: hasher.hash_one(&self.cells),
-            warnings,
         }
-    }
-
-    /// The quantity, even if other cells are invalid.
-    pub(super) fn readable_quantity(&self) -> Option<Quantity> {
-        self.parse_quantity_at(self.position(ColumnRole::Quantity))
-            .ok()?
     }
 
     fn quantity_cell(&self) -> QuantityCell {
         let positions =
             [ColumnRole::Quantity, ColumnRole::Expected].map(|role| self.position(role));
         let has_number = |at: &_| matches!(self.parse_quantity_at(*at), Ok(Some(_)));
-        let is_empty = |at: &_| is_one_of(self.text(*at), &EMPTY_QUANTITY_WORDS);
+        let is_untracked =
+            |at: &_| self.is_untracked(*at) || is_one_of(self.text(*at), &[NOT_STOCKED]);
         if positions.iter().any(has_number) {
             QuantityCell::Number
-        } else if positions.iter().all(is_empty) {
+        } else if positions.iter().any(is_untracked) {
+            QuantityCell::Untracked
+        } else if positions.iter().all(|at| self.text(*at).is_empty()) {
             QuantityCell::Empty
         } else {
             QuantityCell::Other
@@ -152,15 +131,7 @@ impl<'a> RowCells<'a> {
     /// Whether a row without a readable name may be meant for a record.
     pub(super) fn may_name_a_record(&self) -> bool {
         (self.check_cells_match_columns().is_err() || self.has_sku_or_variant_id())
-            && !self.is_totals_row()
-    }
-
-    /// The text that names the row's item, if it has any.
-    pub(super) fn sku_or_id(&self) -> &str {
-        match self.text(self.position(ColumnRole::Sku)) {
-            "" => self.text(self.position(ColumnRole::VariantId)),
-            sku => sku,
-        }
+            && self.totals_label() != Some(Label::Alone)
     }
 
     /// Rejects a row whose cells may be in the wrong columns.
@@ -168,7 +139,7 @@ impl<'a> RowCells<'a> {
         match self.quote_issue {
             Some(QuoteIssue::Broken) => return Err(self.row_problem(BROKEN_QUOTES_ERROR)),
             Some(QuoteIssue::HoldsRows) => return Err(self.row_problem(EMBEDDED_ROWS_ERROR)),
-            Some(QuoteIssue::Repaired | QuoteIssue::MayHoldRows) | None => {}
+            None => {}
         }
         let headers = self.columns.headers();
         let found = self.cells.len();
@@ -194,28 +165,6 @@ impl<'a> RowCells<'a> {
         Err(self.row_problem(cause))
     }
 
-    /// The warning for a row that is read although its shape is unusual.
-    fn shape_warning(&self) -> Option<RowProblem> {
-        let cause = match self.quote_issue {
-            Some(QuoteIssue::Repaired) => REPAIRED_QUOTES_WARNING,
-            Some(QuoteIssue::MayHoldRows) => EMBEDDED_ROWS_WARNING,
-            _ if !self.columns.is_expected_cell_count(self.cells.len()) => {
-                return Some(self.short_row_warning());
-            }
-            _ => return None,
-        };
-        Some(self.row_problem(cause))
-    }
-
-    /// Warns about a row with too few cells, quoting the cell that a new record would get its stock
-    /// from.
-    fn short_row_warning(&self) -> RowProblem {
-        let quantity = self.position(ColumnRole::Quantity);
-        let is_uncounted = self.text(quantity).is_empty();
-        let expected = self.position(ColumnRole::Expected).filter(|_| is_uncounted);
-        self.cell_problem(expected.or(quantity), SHORT_ROW_WARNING)
-    }
-
     /// The number of columns, without those at the end that have no header.
     fn named_column_count(&self) -> usize {
         let headers = self.columns.headers();
@@ -228,9 +177,11 @@ impl<'a> RowCells<'a> {
     }
 
     fn parse_row_unless_skipped(&self) -> Result<Option<Row>, RowProblem> {
-        let quantity = self.parse_quantity_at(self.position(ColumnRole::Quantity));
-        if quantity == Ok(None) {
-            self.check_missing_quantity()?;
+        let position = self.position(ColumnRole::Quantity);
+        let quantity = self.parse_quantity_at(position);
+        // A count may leave an item out, but a delivery must say how many units have arrived.
+        if quantity == Ok(None) && self.is_delivery() && self.has_sku_or_variant_id() {
+            return Err(self.cell_problem(position, MISSING_QUANTITY_ERROR));
         }
         let expected = self.parse_quantity_at(self.position(ColumnRole::Expected));
         if quantity == Ok(None) && expected == Ok(None) && !self.may_regroup() {
@@ -243,8 +194,8 @@ impl<'a> RowCells<'a> {
             quantity: quantity?,
             expected: expected?,
             signed: self.signed_units(),
-            held_back: Vec::from_iter(self.held_back_units()?),
-            subtotal_hints: self.subtotal_hints(),
+            held_back: self.held_back_units(),
+            marks: self.subtotal_marks(),
         }))
     }
 
@@ -266,42 +217,17 @@ impl<'a> RowCells<'a> {
     }
 
     fn has_sku_or_variant_id(&self) -> bool {
-        !self.sku_or_id().is_empty()
+        let is_filled = |role| !self.text(self.position(role)).is_empty();
+        is_filled(ColumnRole::Sku) || is_filled(ColumnRole::VariantId)
+    }
+
+    fn is_delivery(&self) -> bool {
+        self.file.options.add.is_some()
     }
 
     fn may_regroup(&self) -> bool {
         let has_product = !self.text(self.position(ColumnRole::ProductId)).is_empty();
         self.file.options.regroup && has_product && self.has_sku_or_variant_id()
-    }
-
-    /// Warnings about a valid row.
-    fn value_warnings(&self, row: &Row) -> Vec<RowProblem> {
-        let mut warnings = Vec::from_iter(self.totals_row_warning());
-        if let (Some(sku), None) = (&row.name.sku, row.name.variant_id)
-            && is_sku_list(sku.as_str())
-        {
-            warnings.push(self.cell_problem(self.position(ColumnRole::Sku), SKU_LIST_ERROR));
-        }
-        if let Some((position, no)) = self.columns.tracker
-            && row.quantity.or(row.expected).map(Quantity::get) == Some(0)
-            && self.text(Some(position)).eq_ignore_ascii_case(no)
-        {
-            warnings.push(self.cell_problem(Some(position), UNTRACKED_ITEM_WARNING));
-        }
-        let quantity = self.position(ColumnRole::Quantity);
-        if has_plus_sign(self.text(quantity)) && !self.is_delivery() {
-            warnings.push(self.cell_problem(quantity, PLUS_SIGN_WARNING));
-        }
-        let positions =
-            [ColumnRole::Quantity, ColumnRole::Expected].map(|role| self.position(role));
-        let rounded = positions.into_iter();
-        let rounded = rounded.filter(|position| may_be_rounded(self.text(*position)));
-        warnings
-            .extend(rounded.map(|position| self.cell_problem(position, ROUNDED_NUMBER_WARNING)));
-        if row.quantity.is_some_and(|quantity| quantity.get() > 0) {
-            warnings.extend(self.missing_or_damaged_warnings());
-        }
-        warnings
     }
 
     fn warehouse(&self) -> Result<Id, RowProblem> {
@@ -316,7 +242,7 @@ impl<'a> RowCells<'a> {
                 a default, as in --warehouse 0";
             return Err(self.cell_problem(position, cause));
         }
-        if self.is_unnumbered(text) && sums::is_subtotal_label(text) {
+        if self.is_unnumbered(text) && word_for_totals(text).is_some() {
             let cause = "the row looks like a totals row; delete it. If this is really a warehouse, \
                 give it a number with --warehouse NAME=NUMBER";
             return Err(self.cell_problem(position, cause));
@@ -360,9 +286,6 @@ impl<'a> RowCells<'a> {
         let invalid = |cause: &dyn Display| {
             self.cell_problem(position, self.columns.with_supplier_id_advice(role, cause))
         };
-        if may_be_rounded(text) {
-            return Err(invalid(&NumberError::Rounded));
-        }
         let number = self.parse_number_at(position);
         let id = Id::new(number.map_err(|error| invalid(&error))?);
         id.map(Some).map_err(|error| invalid(&error))
@@ -372,15 +295,19 @@ impl<'a> RowCells<'a> {
         let text = self.text(position);
         let is_summed = self.file.options.sums_repeated_rows();
         let number = match self.parse_number_at(position) {
+            _ if self.is_untracked(position) => return Ok(None),
+            Ok(_) if position == self.position(ColumnRole::Quantity) && self.is_off_sale() => 0,
             Ok(number) => number,
             Err(_) if is_one_of(text, &NO_QUANTITY_WORDS) => return Ok(None),
             Err(_) if is_one_of(text, &SOLD_OUT_WORDS) => 0,
             Err(NumberError::Negative) if self.file.options.negative == Negative::Zero => 0,
-            Err(NumberError::Negative) if !is_summed => {
-                return Err(self.cell_problem(position, NEGATIVE_QUANTITY_ERROR));
-            }
-            Err(NumberError::Negative) if !self.is_delivery() => {
-                return Err(self.cell_problem(position, NEGATIVE_PART_ERROR));
+            Err(NumberError::Negative) => {
+                let cause = match (self.is_delivery(), is_summed) {
+                    (true, _) => NEGATIVE_DELIVERY_ERROR,
+                    (false, true) => NEGATIVE_PART_ERROR,
+                    (false, false) => NEGATIVE_QUANTITY_ERROR,
+                };
+                return Err(self.cell_problem(position, cause));
             }
             Err(error @ NumberError::Text)
                 if !is_summed && position == self.position(ColumnRole::Quantity) =>
@@ -396,17 +323,26 @@ impl<'a> RowCells<'a> {
     fn signed_units(&self) -> Option<SignedUnits> {
         let signed = |role| {
             let position = self.position(role);
-            if self.parse_number_at(position) == Err(NumberError::Negative) {
-                let decimal = self.file.decimal_mark_of_column(position?);
-                return parse_negative_number(self.text(position), decimal).map(Some);
-            }
             let units = self.parse_quantity_at(position).ok()?;
+            if units.is_some() && self.parse_number_at(position) == Err(NumberError::Negative) {
+                return self.signed_number_at(position).map(Some);
+            }
             Some(units.map(|units| units.get().cast_signed()))
         };
         Some(SignedUnits {
             quantity: signed(ColumnRole::Quantity)?,
             expected: signed(ColumnRole::Expected)?,
         })
+    }
+
+    fn signed_number_at(&self, position: Option<usize>) -> Option<i64> {
+        match self.parse_number_at(position) {
+            Err(NumberError::Negative) => {
+                let decimal = self.file.decimal_mark_of_column(position?);
+                parse_negative_number(self.text(position), decimal)
+            }
+            number => number.ok()?.try_into().ok(),
+        }
     }
 
     fn parse_number_at(&self, position: Option<usize>) -> Result<u64, NumberError> {

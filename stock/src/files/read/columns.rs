@@ -6,11 +6,12 @@ mod roles;
 
 use std::fmt;
 
+pub(super) use self::headers::HeldBack;
 use self::headers::{
     AVAILABLE_HEADERS, COUNTED_UNITS_HEADERS, EXPECTED_STOCK_HEADERS, EXPORT_HEADERS,
-    EXPORT_ONLY_HEADERS, FALLBACK_SKU_HEADERS, FALLBACK_STOCK_LEVEL_HEADERS,
-    OPEN_ORDER_UNITS_HEADERS, SKU_HEADERS, STOCK_LEVEL_HEADERS, UNAVAILABLE_HEADERS,
-    VALUE_LIKE_HEADERS, WAREHOUSE_HEADERS, is_added_mid_file_by_woocommerce, simplify_header,
+    EXPORT_ONLY_HEADERS, FALLBACK_SKU_HEADERS, FALLBACK_STOCK_LEVEL_HEADERS, SKU_HEADERS,
+    STOCK_LEVEL_HEADERS, VALUE_LIKE_HEADERS, WAREHOUSE_HEADERS, held_back_kind,
+    is_added_mid_file_by_woocommerce, simplify_header,
 };
 use self::roles::AVAILABLE_COLUMN_NAME;
 pub(crate) use self::roles::{ColumnOverride, ColumnRole};
@@ -27,8 +28,7 @@ pub(super) enum ImportMode {
     Count,
     /// Like `Count`, but the quantity column is optional if there is a product column.
     Regrouping,
-    /// The quantities are added to the stock, and any columns of expected, committed or unavailable
-    /// units are ignored.
+    /// The quantities are added to the stock, and a column of expected units is ignored.
     Delivery,
 }
 
@@ -58,24 +58,17 @@ pub(crate) struct Columns {
     positions: [Option<usize>; ColumnRole::ALL.len()],
     /// Whether the user has said that the quantity has only the available units.
     is_named_available: bool,
-    committed: Vec<usize>,
-    unavailable: Vec<usize>,
-    /// Other columns that may count the units of open orders. They only cause a warning.
-    pub(super) unread_open_orders: Vec<usize>,
+    /// The columns with units that are not for sale, and that the quantity may include.
+    pub(super) held_back: Vec<(usize, HeldBack)>,
     /// Magento's `status` or `is_in_stock`, where 0 means that none of the row's units is for
     /// sale.
-    pub(crate) sale_status: Option<usize>,
-    /// The column with the total units on hand, if the user chose a different, unrecognized column
-    /// as the quantity.
-    pub(super) on_hand: Option<usize>,
+    pub(super) sale_status: Option<usize>,
     /// The column that says whether the other system tracks an item's stock, and the value that
     /// means "no".
     pub(super) tracker: Option<(usize, &'static str)>,
     /// Unread columns that may list warehouses. Empty if a warehouse column is read, or if the
     /// user passed `--column warehouse=`.
     pub(super) unread_locations: Vec<usize>,
-    /// The columns of a delivery that count missing or damaged units.
-    pub(super) shortfalls: Vec<usize>,
 }
 
 impl Columns {
@@ -90,16 +83,11 @@ impl Columns {
             simplified: cells.iter().map(|cell| simplify_header(cell)).collect(),
             positions: Default::default(),
             is_named_available: false,
-            committed: Vec::new(),
-            unavailable: Vec::new(),
-            unread_open_orders: Vec::new(),
+            held_back: Vec::new(),
             sale_status: None,
-            on_hand: None,
             tracker: None,
             unread_locations: Vec::new(),
-            shortfalls: Vec::new(),
         };
-        columns.committed = columns.unassigned_with_header(OPEN_ORDER_UNITS_HEADERS);
         if let Err(cause) = columns.assign_roles(named) {
             return Err(columns.into_mismatch(named, cause));
         }
@@ -109,20 +97,13 @@ impl Columns {
         if !is_named && columns.position(ColumnRole::Warehouse).is_none() {
             columns.unread_locations = columns.find_location_columns();
         }
-        if mode == ImportMode::Delivery {
-            columns.committed.clear();
-            columns.shortfalls = columns.find_missing_or_damaged_columns();
-            return Ok(columns);
+        if !columns.quantity_is_available_units() {
+            columns.held_back = columns.find_held_back_columns();
         }
-        if columns.quantity_is_available_units() {
-            columns.committed.clear();
-        } else {
-            columns.unavailable = columns.unassigned_with_header(UNAVAILABLE_HEADERS);
-            columns.unread_open_orders = columns.find_open_order_columns();
+        if mode != ImportMode::Delivery {
+            columns.sale_status = columns.find_sale_status_column();
+            columns.tracker = columns.find_stock_tracking_column();
         }
-        columns.sale_status = columns.find_sale_status_column();
-        columns.on_hand = columns.find_separate_on_hand_column();
-        columns.tracker = columns.find_stock_tracking_column();
         Ok(columns)
     }
 
@@ -135,20 +116,9 @@ impl Columns {
         self.positions[role as usize]
     }
 
-    /// The positions of the columns that show how much of the quantity is in open orders.
-    pub(super) fn open_order_positions(&self) -> &[usize] {
-        &self.committed
-    }
-
-    /// The positions of the columns that show how much of the quantity is not for sale.
-    pub(super) fn unavailable(&self) -> &[usize] {
-        &self.unavailable
-    }
-
-    /// The positions of all columns that decide what a row does.
+    /// The positions of all columns that have a role.
     pub(super) fn positions_in_use(&self) -> impl Iterator<Item = usize> {
-        let with_role = self.positions.iter().flatten();
-        with_role.chain(&self.committed).copied()
+        self.positions.iter().flatten().copied()
     }
 
     /// How many cells a row needs, up to the last one that is read.
@@ -177,19 +147,13 @@ impl Columns {
         self.accepts_cell_count(cells) && (cells..self.headers.len()).all(may_lack)
     }
 
-    /// Whether the file is a stock count, whose rows should refer to existing records.
-    pub(crate) fn is_stock_count(&self) -> bool {
-        self.position(ColumnRole::Expected).is_some()
-            || self.quantity_is_one_of(COUNTED_UNITS_HEADERS)
-    }
-
     /// Whether the file comes from `stock export`.
     pub(crate) fn is_export(&self) -> bool {
         self.has_any_header(EXPORT_HEADERS)
     }
 
     /// Whether the quantity leaves out the units of open orders.
-    pub(crate) fn quantity_is_available_units(&self) -> bool {
+    fn quantity_is_available_units(&self) -> bool {
         self.is_named_available || self.quantity_is_one_of(AVAILABLE_HEADERS)
     }
 
@@ -203,6 +167,12 @@ impl Columns {
 
     pub(super) fn headers(&self) -> &[String] {
         &self.headers
+    }
+
+    /// Empty for a file that has only products.
+    pub(super) fn quantity_header(&self) -> &str {
+        let position = self.position(ColumnRole::Quantity);
+        position.map_or("", |at| &self.headers[at])
     }
 
     /// Makes a message about the cell at this position.
@@ -305,8 +275,8 @@ impl Columns {
     /// exported `stock` as the quantity would bring back units that were shipped since the export.
     fn find_renamed_counted_column(&self) -> Option<usize> {
         let position = 1 + self.unassigned_with_header(&["reservedstock"]).first()?;
-        let is_unknown =
-            !self.positions.contains(&Some(position)) && !self.committed.contains(&position);
+        let is_unknown = !self.positions.contains(&Some(position))
+            && held_back_kind(self.headers.get(position)?).is_none();
         let is_export = self.has_any_header(&["stock"]) && self.has_any_header(&["availablestock"]);
         let has_header = !self.headers.get(position)?.is_empty();
         (is_export && is_unknown && has_header && !self.has_any_header(COUNTED_UNITS_HEADERS))
@@ -323,9 +293,13 @@ impl Columns {
         match role {
             ColumnRole::Sku if has(SKU_HEADERS) || has(&["variantid"]) => SKU_HEADERS,
             ColumnRole::Sku => FALLBACK_SKU_HEADERS,
-            // Ignore the id columns in a product list of Medusa or Shopify, because they hold the
-            // ids of that system.
-            ColumnRole::VariantId | ColumnRole::ProductId if has(&["variantsku"]) => &[],
+            // Ignore the id columns in a product list of Medusa, Shopify or BigCommerce, because
+            // they hold the ids of that system.
+            ColumnRole::VariantId | ColumnRole::ProductId
+                if has(&["variantsku", "productcode/sku"]) =>
+            {
+                &[]
+            }
             ColumnRole::VariantId => &["variantid"],
             ColumnRole::ProductId => &["productid"],
             ColumnRole::Warehouse => WAREHOUSE_HEADERS,

@@ -4,16 +4,13 @@ use std::collections::{BTreeSet, HashMap};
 
 use super::columns::{ColumnOverride, ColumnRole, Columns};
 use super::header::Header;
-use super::number::{Decimal, infer_decimal_mark, is_number};
+use super::number::{Decimal, has_plus_sign, infer_decimal_mark, is_number};
 use super::options::Options;
-use super::searches::{
-    DeliveredColumnSearch, IdentifierColumnSearch, LocationColumnSearch, UnreadLocationColumn,
-};
+use super::searches::{DeliveredColumnSearch, IdentifierColumnSearch, LocationColumnSearch};
 use super::source::RereadableFile;
 use super::table::TextRowReader;
 use crate::domain::operation::Id;
 use crate::files::error::FileError;
-use crate::files::quoting::quoted;
 
 /// How many rows are searched for the columns that hold numbers.
 const MAX_ROWS_SEARCHED_FOR_NUMBERS: usize = 100;
@@ -29,24 +26,22 @@ pub(crate) struct StockFile {
     decimals: HashMap<usize, Option<Decimal>>,
     /// How many rows are below the header.
     pub(crate) rows: usize,
+    /// The line in which the last row starts.
+    pub(crate) last_line: u64,
     /// What to do about a row without a SKU.
     pub(super) naming_advice: String,
-    /// The unread columns that list several locations. Those that make a delivery fail come first.
-    unread_locations: Vec<UnreadLocationColumn>,
     /// The positions of the columns with a number in their first rows.
     numeric_columns: BTreeSet<usize>,
 }
 
 impl StockFile {
     pub(crate) fn new(source: RereadableFile, options: &Options) -> Result<Self, FileError> {
-        let count_only = options
-            .column
-            .iter()
-            .find_map(ColumnOverride::name_if_only_for_stock_count);
-        if let Some(name) = count_only.filter(|_| options.add.is_some()) {
-            return Err(FileError::CountOnlyColumn(name));
+        let mut named = options.column.iter();
+        if options.add.is_some() && named.any(ColumnOverride::names_expected_stock) {
+            return Err(FileError::ExpectedInDelivery);
         }
         let header = Header::find(&source, options)?;
+        header.check_is_not_data()?;
         let has_names = options.warehouse.iter().any(|named| !named.name.is_empty());
         if has_names && header.columns.position(ColumnRole::Warehouse).is_none() {
             return Err(FileError::NoWarehouseColumn { line: header.line });
@@ -56,22 +51,19 @@ impl StockFile {
         }
         let mut file = Self {
             source,
+            last_line: header.line,
             header,
             options: options.clone(),
             decimals: HashMap::new(),
             rows: 0,
             naming_advice: String::new(),
-            unread_locations: Vec::new(),
             numeric_columns: BTreeSet::new(),
         };
         file.prescan_rows()?;
-        if let Some(locations) = file.unread_locations.first()
-            && options.add.is_some()
-            && file.columns().surely_has_warehouses(locations.position)
+        if options.guesses_delivery_quantity_column()
+            && let Some(cause) = file.columns().stock_level_as_delivery_error()
         {
-            return Err(FileError::UnreadLocations(
-                locations.warning(file.columns()),
-            ));
+            return Err(file.header.error(cause));
         }
         Ok(file)
     }
@@ -95,44 +87,16 @@ impl StockFile {
         (!has_column).then(|| self.options.warehouse_id_for_name("").unwrap_or_default())
     }
 
+    /// The position of the warehouse column, if its empty cells stand for a warehouse too.
+    pub(crate) fn warehouse_column_with_default(&self) -> Option<usize> {
+        let position = self.columns().position(ColumnRole::Warehouse)?;
+        self.options.warehouse_id_for_name("").map(|_| position)
+    }
+
     /// The warehouses that the flags say the file is about.
     pub(crate) fn expected_warehouses(&self) -> BTreeSet<Id> {
         let mapped = self.options.warehouse.iter().map(|named| named.id);
         mapped.chain(self.assumed_warehouse()).collect()
-    }
-
-    /// The warnings about the whole file.
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        let columns = self.columns();
-        let mut warnings = Vec::from_iter(self.header.may_be_data_warning());
-        for locations in &self.unread_locations {
-            let mut warning = locations.warning(columns);
-            if self.options.add.is_some() {
-                warning += ". If the delivery is already booked, first take its units back with a \
-                    `remove` operation and then use a new id, or they will be added twice";
-            }
-            warnings.push(warning);
-        }
-        if self.options.guesses_delivery_quantity_column() {
-            warnings.extend(columns.stock_level_as_delivery_warning());
-        }
-        warnings
-    }
-
-    /// Returns advice for rows that share a SKU. It mentions `--repeats add` last, because that
-    /// flag could wrongly merge different items or warehouses.
-    pub(crate) fn advice_for_repeated_skus(&self) -> String {
-        let advice = "If these are different items, give each a SKU of its own. If they are one \
-            item in several places, use --repeats add to sum the quantities";
-        let Some(&UnreadLocationColumn { position, .. }) = self.unread_locations.first() else {
-            return advice.to_owned();
-        };
-        format!(
-            "If the column {} has warehouses, read it with {}. {advice}",
-            quoted(&self.columns().headers()[position]),
-            self.columns()
-                .flag_or_placeholder(ColumnRole::Warehouse, position)
-        )
     }
 
     /// The decimal mark of the column at this position, if it is known.
@@ -152,9 +116,8 @@ impl StockFile {
         Ok(table)
     }
 
-    /// Reads the file once to count the rows, infer the decimal marks, choose the advice for rows
-    /// without a SKU, and find unread location columns. Fails if a delivery's quantity column is
-    /// ambiguous.
+    /// Reads the file once to count the rows, infer the decimal marks, and choose the advice for
+    /// rows without a SKU. Fails if the cells leave the meaning of a column in doubt.
     fn prescan_rows(&mut self) -> Result<(), FileError> {
         let mut table = self.reader_below_header()?;
         let columns = &self.header.columns;
@@ -163,6 +126,7 @@ impl StockFile {
         let mut arrivals = DeliveredColumnSearch::new(columns, &self.options);
         while let Some(row) = table.next_row(Some(columns))? {
             self.rows += 1;
+            self.last_line = row.line;
             let cells = row.cells();
             if !columns.accepts_cell_count(cells.len()) {
                 continue;
@@ -172,8 +136,16 @@ impl StockFile {
                 self.numeric_columns.extend(numeric);
             }
             names.inspect_row(&cells);
-            locations.inspect_row(&cells);
             arrivals.inspect_row(&cells);
+            if let Some(cause) = locations.inspect_row(&cells) {
+                return Err(self.header.error(cause));
+            }
+            let quantity = columns.position(ColumnRole::Quantity);
+            let quantity = quantity.map_or("", |position| row.cell(position));
+            if self.options.add.is_none() && has_plus_sign(quantity) && is_number(quantity) {
+                let (line, value) = (row.line, quantity.to_owned());
+                return Err(FileError::PlusSign { line, value });
+            }
             for position in columns.positions_in_use() {
                 if let Some(proven) = cells
                     .get(position)
@@ -185,11 +157,9 @@ impl StockFile {
             }
         }
         if let Some(cause) = arrivals.into_ambiguity_error() {
-            let line = self.header.line;
-            return Err(FileError::Header { line, cause });
+            return Err(self.header.error(cause));
         }
         self.naming_advice = names.into_advice();
-        self.unread_locations = locations.into_found();
         Ok(())
     }
 }

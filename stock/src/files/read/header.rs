@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::ops::Range;
 
 use super::columns::{ColumnRole, Columns, HeaderMismatch};
-use super::number::{is_number, may_be_units};
+use super::number::{NumberError, may_be_units, parse_whole_number};
 use super::options::Options;
 use super::source::{ENCODING_ADVICE, RereadableFile};
 use super::table::TextRowReader;
@@ -38,17 +38,22 @@ impl Header {
         Ok(Self::find_in(&between, source, options).unwrap_or(first))
     }
 
-    /// The warning for a header that may be the first row of data.
-    pub(super) fn may_be_data_warning(&self) -> Option<String> {
-        let header = &self.columns.headers()[self.columns.position(ColumnRole::Quantity)?];
-        is_number(header).then(|| {
-            format!(
-                "line {} is read as the header, but {} is a number. If that line is a row of \
-                 data, it will not be imported, so add a header line above it",
-                self.line,
-                quoted(header)
-            )
-        })
+    /// Fails if the header may be the first row of data. A date such as `03.02` is no quantity.
+    pub(super) fn check_is_not_data(&self) -> Result<(), FileError> {
+        let header = self.columns.quantity_header();
+        if let Err(NumberError::Text | NumberError::Fraction) = parse_whole_number(header, None) {
+            return Ok(());
+        }
+        Err(self.error(format!(
+            "this line is read as the header, but {} is a number. If it is a row of data, add a \
+             header line above it. Otherwise, rename that column",
+            quoted(header)
+        )))
+    }
+
+    pub(super) fn error(&self, cause: String) -> FileError {
+        let line = self.line;
+        FileError::Header { line, cause }
     }
 
     /// Searches this range of lines for the header, trying each delimiter in turn.
@@ -114,7 +119,6 @@ impl RejectedHeader {
 
     fn into_error(self) -> FileError {
         let HeaderMismatch { cause, listed, .. } = self.mismatch;
-        // Do not advise `--column` for a row of data, because that row would not be imported.
         let cause = if self.mismatch.is_garbled {
             format!("{cause}. If the line is garbled, {ENCODING_ADVICE} or utf-16le")
         } else if self.mismatch.is_data {
@@ -125,7 +129,8 @@ impl RejectedHeader {
             };
             format!(
                 "the header line seems to be missing. Add a first line that names each column in \
-                 order, such as `sku{delimiter}quantity`"
+                 order, such as `sku{delimiter}quantity`. If this line is the header, use --column \
+                 sku=HEADER --column quantity=HEADER"
             )
         } else {
             cause

@@ -19,16 +19,11 @@ const DECIMAL_MARKS: [char; 2] = ['.', ','];
 /// Spreadsheets keep this many significant digits of a number, and replace the rest with zeros.
 pub(crate) const MAX_SPREADSHEET_DIGITS: usize = 15;
 
-/// The largest exponent accepted for a number like `1.2E+03`, whose last digits must be padded with
-/// zeros. Spreadsheets round numbers from 10^11 upwards, and also in narrow columns.
-const MAX_ZERO_PADDED_EXPONENT: usize = 8;
+/// What Shopify writes for a location that does not carry an item.
+pub(super) const NOT_STOCKED: &str = "not stocked";
 
 /// What Shopify, WooCommerce and Wix write where a row has no stock of its own.
-pub(super) const NO_QUANTITY_WORDS: [&str; 5] =
-    ["", "not stocked", "parent", "instock", "in stock"];
-
-/// The [`NO_QUANTITY_WORDS`] that a report may also print for a sold-out item.
-pub(super) const EMPTY_QUANTITY_WORDS: [&str; 2] = ["", "not stocked"];
+pub(super) const NO_QUANTITY_WORDS: [&str; 5] = ["", NOT_STOCKED, "parent", "instock", "in stock"];
 
 /// What Wix writes for 0.
 pub(super) const SOLD_OUT_WORDS: [&str; 2] = ["outofstock", "out of stock"];
@@ -49,7 +44,10 @@ pub(super) enum NumberError {
     Ambiguous,
     #[error("the number's decimal mark does not match --decimal")]
     OtherMark,
-    #[error("a spreadsheet has rounded this number; format the column as text, and enter it again")]
+    #[error(
+        "the last digits are missing, so a spreadsheet may have rounded this number; format the \
+         column as plain numbers or text, and check it"
+    )]
     Rounded,
     #[error("the number is too large")]
     TooLarge,
@@ -100,12 +98,6 @@ pub(super) fn infer_decimal_mark(cell: &str) -> Option<Decimal> {
 /// Whether this is a number like `1.23457E+17`.
 pub(super) fn is_scientific(text: &str) -> bool {
     ScientificNumber::of(text).is_some_and(|number| !number.is_below_one)
-}
-
-/// Whether this is a number like `1.2E+03`, which does not show its last digits.
-pub(super) fn may_be_rounded(cell: &str) -> bool {
-    ScientificNumber::of(SignedText::of(cell).magnitude)
-        .is_some_and(|number| number.needs_zero_padding())
 }
 
 /// Whether this is a number like `+12`, which looks like a change and not like a count.
@@ -198,21 +190,14 @@ impl<'a> ScientificNumber<'a> {
         })
     }
 
-    fn needs_zero_padding(&self) -> bool {
-        !self.is_below_one && self.decimals.len() < self.power
-    }
-
     fn value(&self) -> Result<u64, NumberError> {
         if self.is_below_one {
             let is_zero = is_zeros(self.first) && is_zeros(self.decimals);
             return is_zero.then_some(0).ok_or(NumberError::Fraction);
         }
-        if self.needs_zero_padding() && self.power > MAX_ZERO_PADDED_EXPONENT {
-            return Err(NumberError::Rounded);
-        }
-        let decimals = format!("{:0<width$}", self.decimals, width = self.power.min(20));
-        let parts = decimals.split_at_checked(self.power);
-        let (whole, rest) = parts.ok_or(NumberError::TooLarge)?;
+        // `1.2E+03` does not show its last digits.
+        let parts = self.decimals.split_at_checked(self.power);
+        let (whole, rest) = parts.ok_or(NumberError::Rounded)?;
         parse_if_whole(&format!("{}{whole}", self.first), rest)
     }
 }
@@ -311,7 +296,7 @@ mod tests {
                     "1,200.000",
                     "1 200.0",
                     "1.200E+03",
-                    "1,2e+3",
+                    "1,200e+3",
                 ],
             ),
             (
@@ -354,7 +339,7 @@ mod tests {
                 &[
                     "1.23457E+17",
                     "1,23457E+17",
-                    "1E+9",
+                    "1.2E+03",
                     "1e+99999999999999999999",
                 ],
             ),

@@ -35,10 +35,10 @@ pub(crate) struct Options {
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "invalid")]
     pub(super) negative: Negative,
-    /// How to treat several rows for one record: agree (their quantities must match) or add.
+    /// How to treat several rows for one record: add, or agree (they repeat one quantity). Without
+    /// this, they must be the same in every cell.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
-    #[arg(default_value = "agree")]
-    pub(super) repeats: Repeats,
+    pub(super) repeats: Option<Repeats>,
     /// What to do with the available units of unlisted records in the file's warehouses: keep or
     /// zero.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
@@ -56,6 +56,10 @@ pub(crate) struct Options {
     /// then optional.
     #[arg(long)]
     pub(crate) regroup: bool,
+    /// Take the rows as written despite this doubt: held-back, totals, new-skus, absent or again.
+    /// Can be repeated.
+    #[arg(long, value_name = "NAME", hide_possible_values = true)]
+    pub(crate) accept: Vec<Doubt>,
 }
 
 impl Options {
@@ -81,7 +85,12 @@ impl Options {
 
     /// Whether the rows of one record are added up.
     pub(crate) fn sums_repeated_rows(&self) -> bool {
-        self.add.is_some() || self.repeats == Repeats::Add
+        self.add.is_some() || self.repeats == Some(Repeats::Add)
+    }
+
+    /// Whether the user has said that each row of a record has its whole quantity.
+    pub(crate) fn expects_repeated_quantities(&self) -> bool {
+        self.repeats == Some(Repeats::Agree)
     }
 }
 
@@ -90,6 +99,16 @@ fn parse_delivery_id(id: &str) -> Result<Reference, String> {
     let expected =
         |_| format!("expected 1 to {MAX_REFERENCE} characters without control characters");
     Reference::new(id.trim()).map_err(expected)
+}
+
+/// The doubts that only someone who has looked at the file can settle.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Doubt {
+    HeldBack,
+    Totals,
+    NewSkus,
+    Absent,
+    Again,
 }
 
 /// What a quote at the start of a cell means.
@@ -108,9 +127,8 @@ pub(super) enum Negative {
 }
 
 /// What several rows of one record do.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Repeats {
-    #[default]
     Agree,
     Add,
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::cells::RowCells;
 use super::file::StockFile;
 use super::rows::{Row, RowEntry};
-use super::sums::{RowsAbove, is_subtotal_label};
 use super::table::TextRowReader;
+use super::totals::word_for_totals;
 use crate::domain::operation::Id;
 use crate::files::error::FileError;
 
@@ -29,7 +29,8 @@ pub(crate) struct ReadSummary {
 pub(crate) struct RowReader<'a> {
     file: &'a StockFile,
     table: TextRowReader,
-    above: RowsAbove,
+    /// The last value in the column that says whether the other system tracks an item.
+    tracking: String,
     pub(crate) seen: ReadSummary,
 }
 
@@ -40,7 +41,7 @@ impl<'a> RowReader<'a> {
         Ok(Self {
             file,
             table: file.reader_below_header()?,
-            above: RowsAbove::default(),
+            tracking: String::new(),
             seen: ReadSummary::default(),
         })
     }
@@ -48,18 +49,16 @@ impl<'a> RowReader<'a> {
     pub(crate) fn next_entry(&mut self) -> Result<Option<RowEntry<Row>>, FileError> {
         let columns = self.file.columns();
         while let Some(row) = self.table.next_row(Some(columns))? {
-            let cells = RowCells::new(self.file, &row, &self.above);
+            let cells = RowCells::new(self.file, &row, &self.tracking);
             // Skip further copies of the header row, which printed lists and concatenated files
             // contain.
             if !cells.is_header() {
                 let entry = cells.parse_entry();
                 self.seen.note_row(&cells, &entry);
-                if cells.may_be_totals_row() {
-                    self.above.end_group();
-                } else {
-                    let (name, quantity) =
-                        (cells.sku_or_id().to_owned(), cells.readable_quantity());
-                    self.above.add_row(name, quantity);
+                if let Some((position, _)) = columns.tracker
+                    && !row.cell(position).is_empty()
+                {
+                    row.cell(position).clone_into(&mut self.tracking);
                 }
                 return Ok(Some(entry));
             }
@@ -76,7 +75,7 @@ impl ReadSummary {
             let name = warehouse.to_lowercase();
             let is_same = |known: &String| known.to_lowercase() == name;
             let has_room = self.unnumbered.len() < MAX_UNMAPPED_WAREHOUSE_NAMES;
-            let needs_number = entry.content.is_err() && !is_subtotal_label(warehouse);
+            let needs_number = entry.content.is_err() && word_for_totals(warehouse).is_none();
             if needs_number && has_room && !self.unnumbered.iter().any(is_same) {
                 self.unnumbered.push(warehouse.to_owned());
             }

@@ -3,7 +3,7 @@
 use std::fmt::{self, Display};
 
 use super::columns::{ColumnRole, Columns};
-use super::sums::SubtotalHints;
+use super::totals::{Label, Mark};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::{Sku, WithSku};
@@ -22,8 +22,11 @@ pub(crate) struct RowEntry<T> {
     /// warehouse.
     pub(crate) guesses: Vec<RecordName>,
     pub(crate) quantity_cell: QuantityCell,
+    /// The number in the quantity column, as a spreadsheet would sum it.
+    pub(crate) number: Option<i64>,
+    pub(crate) label: Option<Label>,
+    pub(crate) lacks_sku_and_id: bool,
     pub(crate) cells_hash: u64,
-    pub(crate) warnings: Vec<RowProblem>,
 }
 
 /// What a row has as its quantity or expected stock, even if its other cells are invalid.
@@ -32,6 +35,8 @@ pub(crate) enum QuantityCell {
     Number,
     /// Nothing, which may mean "sold out" as well as "not counted".
     Empty,
+    /// The other system keeps no stock for the row.
+    Untracked,
     /// A word such as `InStock`, or an invalid number.
     Other,
 }
@@ -57,8 +62,10 @@ impl<T> RowEntry<T> {
             name: self.name,
             guesses: self.guesses,
             quantity_cell: self.quantity_cell,
+            number: self.number,
+            label: self.label,
+            lacks_sku_and_id: self.lacks_sku_and_id,
             cells_hash: self.cells_hash,
-            warnings: self.warnings,
         }
     }
 }
@@ -81,45 +88,26 @@ pub(crate) struct Row {
     pub(crate) expected: Option<Quantity>,
     /// `None` if a negative number cannot be read exactly, as with `-2.5`.
     pub(crate) signed: Option<SignedUnits>,
-    /// One entry for each row that this one represents and that holds back any units.
-    pub(crate) held_back: Vec<HeldBackUnits>,
-    /// Empty unless rows are added up.
-    pub(crate) subtotal_hints: SubtotalHints,
+    pub(crate) held_back: Option<HeldBackUnits>,
+    /// Empty unless the row could be counted on top of the rows that it sums up.
+    pub(crate) marks: Vec<Mark>,
 }
 
-/// The parts of a row's quantity that the other system does not sell.
+/// A cell with units that are not for sale.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct HeldBackUnits {
-    pub(crate) line: u64,
-    /// The first column that shows that part of the quantity is in open orders.
-    pub(crate) committed: Option<ColumnUnits>,
-    /// The first column that shows that part of the quantity is not for sale.
-    pub(crate) unavailable: Option<ColumnUnits>,
-    /// Like `committed`, for a column whose header only suggests open orders.
-    pub(crate) unread: Option<UnreadUnits>,
-}
-
-/// A cell that is not read, and therefore cannot make its row invalid.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct UnreadUnits {
     pub(crate) position: usize,
     pub(crate) text: String,
-    /// `u64::MAX` if the text is not a whole number, so that the row always gets its warning.
-    pub(crate) units: u64,
+    /// How many units the row holds back, if all are in open orders. `u64::MAX` if a number cannot
+    /// be read.
+    pub(crate) ordered: Option<u64>,
 }
 
 /// A row's quantity and expected stock, before `--negative zero` raises them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct SignedUnits {
     pub(crate) quantity: Option<i64>,
     pub(crate) expected: Option<i64>,
-}
-
-/// A part of a row's quantity, and the position of the column that lists it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ColumnUnits {
-    pub(crate) position: usize,
-    pub(crate) units: u64,
 }
 
 impl Row {
@@ -149,12 +137,16 @@ impl Row {
 }
 
 impl RecordName {
-    /// The column that names the variant.
-    pub(crate) fn identifying_role(&self) -> ColumnRole {
-        match self.sku {
-            Some(_) => ColumnRole::Sku,
-            None => ColumnRole::VariantId,
-        }
+    /// Makes a message about the cell that names the variant.
+    pub(crate) fn problem(&self, line: u64, columns: &Columns, cause: impl Display) -> RowProblem {
+        let (role, value) = match &self.sku {
+            Some(sku) => (ColumnRole::Sku, sku.to_string()),
+            None => (
+                ColumnRole::VariantId,
+                self.variant_id.unwrap_or_default().to_string(),
+            ),
+        };
+        columns.cell_problem(line, columns.position(role), value, cause)
     }
 
     pub(crate) fn of(record: &WithSku<StockRecord>) -> Self {

@@ -8,7 +8,7 @@ use super::columns::{ColumnRole, Columns};
 use super::number::{NO_QUANTITY_WORDS, is_one_of, leading_units};
 use super::options::Options;
 use super::sku_cell::unescape_sku;
-use super::sums;
+use super::totals::is_reserved_label;
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
 use crate::files::quoting::quoted;
@@ -71,70 +71,41 @@ impl<'a> DeliveredColumnSearch<'a> {
     }
 }
 
-/// An unread column that lists several locations. A file with a single location does not need a
-/// warehouse column.
-#[derive(Debug)]
-pub(super) struct UnreadLocationColumn {
-    pub(super) position: usize,
-    /// The first two distinct locations in the column.
-    examples: Vec<String>,
-}
-
-/// Looks for columns that list several locations but are not read as the warehouse.
+/// Looks for a column that lists several locations but is not read as the warehouse. A file with a
+/// single location does not need a warehouse column.
 pub(super) struct LocationColumnSearch<'a> {
     columns: &'a Columns,
-    candidates: Vec<UnreadLocationColumn>,
+    /// The first location in each of the `unread_locations`.
+    first: Vec<Option<String>>,
 }
 
 impl<'a> LocationColumnSearch<'a> {
     pub(super) fn new(columns: &'a Columns) -> Self {
-        let candidates = columns
-            .unread_locations
-            .iter()
-            .map(|&position| UnreadLocationColumn {
-                position,
-                examples: Vec::new(),
-            });
-        Self {
-            columns,
-            candidates: candidates.collect(),
-        }
+        let first = vec![None; columns.unread_locations.len()];
+        Self { columns, first }
     }
 
-    pub(super) fn inspect_row(&mut self, cells: &[&str]) {
-        if cells == self.columns.headers() {
-            return;
-        }
-        for UnreadLocationColumn { position, examples } in &mut self.candidates {
-            let location = cells.get(*position).copied().unwrap_or_default();
-            let differs = |known: &String| {
-                known != location && known.to_lowercase() != location.to_lowercase()
-            };
-            if examples.len() < 2
-                && self.columns.cell_names_location(*position, location)
-                && examples.iter().all(differs)
-            {
-                examples.push(location.to_owned());
+    /// Returns an error message if the row has a second location.
+    pub(super) fn inspect_row(&mut self, cells: &[&str]) -> Option<String> {
+        let columns = self.columns;
+        for (&position, first) in columns.unread_locations.iter().zip(&mut self.first) {
+            let location = cells.get(position).copied().unwrap_or_default();
+            if cells == columns.headers() || !columns.cell_names_location(position, location) {
+                continue;
+            }
+            let first = first.get_or_insert_with(|| location.to_owned());
+            if first != location && first.to_lowercase() != location.to_lowercase() {
+                return Some(format!(
+                    "the column {} lists several locations, such as {} and {}, but is not read as \
+                     the warehouse. Read it with {}, or ignore it with --column warehouse=",
+                    quoted(&columns.headers()[position]),
+                    quoted(first),
+                    quoted(location),
+                    columns.flag_or_placeholder(ColumnRole::Warehouse, position)
+                ));
             }
         }
-    }
-
-    pub(super) fn into_found(mut self) -> Vec<UnreadLocationColumn> {
-        self.candidates.retain(|column| column.examples.len() > 1);
-        self.candidates
-    }
-}
-
-impl UnreadLocationColumn {
-    pub(super) fn warning(&self, columns: &Columns) -> String {
-        let examples = Vec::from_iter(self.examples.iter().map(|location| quoted(location)));
-        format!(
-            "the column {} lists several locations, such as {}, but is not read as the warehouse. \
-             Read it with {}, or ignore it with --column warehouse=",
-            quoted(&columns.headers()[self.position]),
-            examples.join(" and "),
-            columns.flag_or_placeholder(ColumnRole::Warehouse, self.position)
-        )
+        None
     }
 }
 
@@ -180,7 +151,7 @@ impl<'a> IdentifierColumnSearch<'a> {
         if self.has_named_row || (lacks(ColumnRole::Quantity) && lacks(ColumnRole::Expected)) {
             return;
         }
-        if cells == self.columns.headers() || sums::is_totals_label(cell(ColumnRole::Sku)) {
+        if cells == self.columns.headers() || is_reserved_label(cell(ColumnRole::Sku)) {
             return;
         }
         self.has_named_row =

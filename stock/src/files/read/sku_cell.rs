@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 
 use super::number::{formula_text, is_digits, is_scientific};
-use super::sums;
+use super::totals::is_reserved_label;
 
 /// Zero-width characters that get picked up when text is copied and pasted.
 pub(crate) const INVISIBLE_CHARS: [char; 6] = [
@@ -22,7 +22,7 @@ const FORMULA_ERRORS: [&str; 9] = [
     "#N/A", "#NAME?", "#REF!", "#VALUE!", "#DIV/0!", "#NV", "#BEZUG!", "#WERT!", "#ERROR!",
 ];
 
-pub(super) const SKU_LIST_ERROR: &str = "the cell looks like a list of SKUs that share one total \
+pub(crate) const SKU_LIST_ERROR: &str = "the cell looks like a list of SKUs that share one total \
     quantity; give each SKU a row of its own";
 
 /// Formats a SKU as a CSV cell, escaping and quoting it if necessary.
@@ -63,6 +63,7 @@ fn is_leading_apostrophe_an_escape(text: &str) -> bool {
     let text = text.trim_start_matches('\'');
     text.starts_with(UNSAFE_FIRST_CHARS)
         || is_digits(text)
+        || is_reserved_label(text)
         || describe_spreadsheet_artifact(text).is_some()
 }
 
@@ -73,8 +74,6 @@ fn describe_spreadsheet_artifact(text: &str) -> Option<&'static str> {
         Some("the cell holds a formula error")
     } else if text.contains(char::REPLACEMENT_CHARACTER) {
         Some("the cell is garbled")
-    } else if sums::is_totals_label(text) {
-        Some("the cell looks like the label of a totals row")
     } else {
         None
     }
@@ -82,7 +81,7 @@ fn describe_spreadsheet_artifact(text: &str) -> Option<&'static str> {
 
 /// Whether a cell lists several SKUs, as Etsy does for a listing with variations. Matches
 /// `TEE-S,TEE-M` and `TEE-S; TEE-M`, but not `6,5Y` or `CAP, red`.
-pub(super) fn is_sku_list(text: &str) -> bool {
+pub(crate) fn is_sku_list(text: &str) -> bool {
     let mut separators = text.match_indices([',', ';', '|']);
     separators.any(|(position, separator)| {
         let before = &text[..position];

@@ -33,19 +33,13 @@ pub(super) struct TextRow {
     pub(super) quote_issue: Option<QuoteIssue>,
 }
 
-/// What is unusual about the quotes of a row.
+/// Why the quotes of a row leave its cells in doubt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum QuoteIssue {
-    /// The quoting is not valid CSV, but another style gives cells that fit the header.
-    Repaired,
     /// No style gives cells that fit.
     Broken,
-    /// A quoted cell has lines that look like rows. If they really are rows, this row has picked up
-    /// another row's values.
+    /// A quoted cell has lines that look like rows.
     HoldsRows,
-    /// Like `HoldsRows`, but either embedded rows are less likely, or this row's values are correct
-    /// regardless.
-    MayHoldRows,
 }
 
 impl TextRow {
@@ -60,13 +54,6 @@ impl TextRow {
 
     pub(super) fn cell(&self, position: usize) -> &str {
         self.cells.get(position).map_or("", |cell| cell.trim())
-    }
-
-    fn with_issue(self, quote_issue: Option<QuoteIssue>) -> Self {
-        Self {
-            quote_issue,
-            ..self
-        }
     }
 }
 
@@ -105,15 +92,16 @@ impl TextRowReader {
     fn read_quoted_row(&mut self, columns: Option<&Columns>) -> Result<TextRow, FileError> {
         let mut row = match self.read_row_if_valid_in_style(QuoteStyle::Csv, usize::MAX)? {
             Some(row) => row,
-            None => self
-                .peek_line_as_row(0, QuoteStyle::Mixed)?
-                .with_issue(Some(QuoteIssue::Broken)),
+            None => TextRow {
+                quote_issue: Some(QuoteIssue::Broken),
+                ..self.peek_line_as_row(0, QuoteStyle::Mixed)?
+            },
         };
         let Some(columns) = columns else {
             return Ok(row);
         };
-        if row.lines > 1 && self.quotes.is_none() {
-            row.quote_issue = self.detect_embedded_rows(&row, columns)?;
+        if row.lines > 1 && self.quotes.is_none() && self.holds_rows(&row, columns)? {
+            row.quote_issue = Some(QuoteIssue::HoldsRows);
         }
         let is_misread = match row.quote_issue {
             Some(QuoteIssue::Broken) => true,
@@ -124,7 +112,7 @@ impl TextRowReader {
             _ => !columns.accepts_cell_count(row.cells.len()),
         };
         if is_misread && let Some(repaired) = self.repair_row_if_unambiguous(columns)? {
-            return Ok(repaired.with_issue(Some(QuoteIssue::Repaired)));
+            return Ok(repaired);
         }
         Ok(row)
     }
@@ -217,17 +205,13 @@ impl TextRowReader {
 
     /// Detects rows that were accidentally joined into one cell, because one item's title starts
     /// with a quote and a later title ends with one.
-    fn detect_embedded_rows(
-        &mut self,
-        row: &TextRow,
-        columns: &Columns,
-    ) -> Result<Option<QuoteIssue>, FileError> {
+    fn holds_rows(&mut self, row: &TextRow, columns: &Columns) -> Result<bool, FileError> {
         let needed = columns.min_cells_per_row();
         let has_room_for_a_row =
             |cell: &String| cell.contains('\n') && cell.split(self.delimiter).count() >= needed;
-        let Some(position) = row.cells.iter().position(has_room_for_a_row) else {
-            return Ok(None);
-        };
+        if !row.cells.iter().any(has_room_for_a_row) {
+            return Ok(false);
+        }
         let mut lines = Vec::new();
         for distance in 0..row.lines {
             lines.push(self.peek_line_as_row(distance, QuoteStyle::Mixed)?);
@@ -238,26 +222,13 @@ impl TextRowReader {
             .iter()
             .filter(|line| looks_like_row(line, columns))
             .count();
-        let holds_rows = starts_like_a_row && 2 * rows > lines.len();
-        let has_tabs = self.delimiter == '\t';
-        let numbers = lines.iter().map(|line| quantity_cell(line, columns));
-        let has_numbers = numbers.filter(|text| !text.is_empty()).count() > 1;
-        let has_foreign_values = position < needed && has_numbers;
-        Ok(if holds_rows && (has_tabs || has_foreign_values) {
-            Some(QuoteIssue::HoldsRows)
-        } else {
-            (holds_rows || has_tabs).then_some(QuoteIssue::MayHoldRows)
-        })
+        Ok(self.delimiter == '\t' || (starts_like_a_row && 2 * rows > lines.len()))
     }
 }
 
-fn quantity_cell<'a>(line: &'a TextRow, columns: &Columns) -> &'a str {
-    let position = columns.position(ColumnRole::Quantity);
-    position.map_or("", |position| line.cell(position))
-}
-
 fn looks_like_row(line: &TextRow, columns: &Columns) -> bool {
-    let quantity = quantity_cell(line, columns);
+    let position = columns.position(ColumnRole::Quantity);
+    let quantity = position.map_or("", |position| line.cell(position));
     let has_its_cells = if quantity.is_empty() {
         columns.is_expected_cell_count(line.cells.len())
     } else {

@@ -261,7 +261,6 @@ fn malformed_csv_rows_are_rejected_with_their_line_and_cause() {
         ("B,1,000,\n", "line 3", "expected 3 cells, found 4"),
         ("B\n", "line 3", "ends before the column `stock`"),
         (",2,\n", "line 3, column `sku`", "no SKU"),
-        ("Total,1,\n", "line 3", "a totals row"),
         ("#REF!,1,\n", "line 3, column `sku`", "a formula error"),
         (
             "B\x1B[2J,1,\n",

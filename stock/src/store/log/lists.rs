@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::{parse_entry, parse_entry_without_notes};
 use crate::domain::log::{LogSummary, LoggedEntry};
 #[cfg(feature = "service")]
-use crate::domain::operation::Operation;
+use crate::domain::operation::Quantity;
 use crate::domain::operation::{MAX_INTEGER, StockKey};
 use crate::store::db::row::{Row, damaged_column_error};
 use crate::store::db::statement::{Sql, Statement, micros};
@@ -35,8 +35,8 @@ macro_rules! select_logged_entries {
     };
 }
 
-/// The log is summed in pages of this size, so that no single query takes long.
-const ENTRIES_PER_SUMMARY_QUERY: u64 = 5_000;
+/// The log is read in pages of this size, so that no single query takes long.
+const ENTRIES_PER_QUERY: u64 = 5_000;
 
 /// Selects a record's entries, starting at a given version.
 const SELECT_ENTRIES_OLDEST_FIRST: Sql = Sql::portable(concat!(
@@ -67,20 +67,14 @@ const SELECT_INITIAL_STOCKS: Sql = Sql {
         FROM json_each(?) CROSS JOIN product_stock_logs ON stock_id = value ->> 0 AND version = 0",
 };
 
-/// Finds the newest `deduct` or `reset` of each record. A `remove` is also logged as a reset, but
-/// is excluded because it has a note.
+/// The requests whose ids lie between two texts, in the order of their ids.
 #[cfg(feature = "service")]
-const SELECT_LAST_COUNT_OR_SHIPMENT: Sql = Sql {
-    mysql: "SELECT wanted AS stock_id, (
-            SELECT action FROM product_stock_logs FORCE INDEX (product_stock_logs_version)
-            WHERE stock_id = wanted AND (action = 'deduct' OR action = 'reset' AND asked IS NULL)
-            ORDER BY stock_id DESC, version DESC LIMIT 1) AS action
-        FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed",
-    sqlite: "SELECT value ->> 0 AS stock_id, (
-            SELECT action FROM product_stock_logs
-            WHERE stock_id = value ->> 0 AND (action = 'deduct' OR action = 'reset' AND asked IS NULL)
-            ORDER BY version DESC LIMIT 1) AS action
-        FROM json_each(?)",
+const SELECT_REQUESTS_BETWEEN: Sql = Sql {
+    mysql: "SELECT request_id, variant_id, warehouse_id, quantity
+        FROM product_stock_logs FORCE INDEX (product_stock_logs_request)
+        WHERE request_id > ? AND request_id < ? ORDER BY request_id LIMIT ?",
+    sqlite: "SELECT request_id, variant_id, warehouse_id, quantity FROM product_stock_logs
+        WHERE request_id > ? AND request_id < ? ORDER BY request_id LIMIT ?",
 };
 
 impl Store {
@@ -125,27 +119,34 @@ impl Store {
             .collect())
     }
 
-    /// Returns, by record id, which happened last to each record: a reset or a shipment. A creation
-    /// counts as a reset. Omits records whose log has neither.
+    /// Returns the record and quantity of each request whose id starts with this prefix, and goes
+    /// on with a letter or digit. Each of these requests must have one line.
     #[cfg(feature = "service")]
-    pub(crate) async fn last_counts_or_shipments(
+    pub(crate) async fn quantities_of_requests(
         &self,
-        ids: &[u64],
-    ) -> Result<HashMap<u64, Operation>, StoreError> {
-        if ids.is_empty() {
-            return Ok(HashMap::new());
-        }
-        let ids = ids.iter().map(|id| [id]);
-        let statement = Statement::new(&SELECT_LAST_COUNT_OR_SHIPMENT, []).bind_rows_as_json(ids);
+        prefix: &str,
+    ) -> Result<Vec<(StockKey, Quantity)>, StoreError> {
         let read = |row: &Row| {
-            let stock_id = row.unsigned("stock_id")?;
-            let action = row
-                .optional_string("action")?
-                .and_then(|action| action.parse().ok());
-            Ok(action.map(|action| (stock_id, action)))
+            let quantity = Quantity::new(row.unsigned("quantity")?);
+            let quantity = quantity.map_err(|error| damaged_column_error("quantity", &error))?;
+            Ok((row.string("request_id")?, (row.key()?, quantity)))
         };
-        let found = self.query_rows(statement, read).await?;
-        Ok(found.into_iter().flatten().collect())
+        let (mut found, mut after, end) = (Vec::new(), prefix.to_owned(), format!("{prefix}~"));
+        loop {
+            let values = [
+                after.as_str().into(),
+                end.as_str().into(),
+                ENTRIES_PER_QUERY.into(),
+            ];
+            let page = self
+                .query_rows(Statement::new(&SELECT_REQUESTS_BETWEEN, values), read)
+                .await?;
+            found.extend(page.iter().map(|(_, line)| *line));
+            match page.last() {
+                Some((id, _)) if page.len() as u64 == ENTRIES_PER_QUERY => after = id.clone(),
+                _ => return Ok(found),
+            }
+        }
     }
 }
 
@@ -154,8 +155,7 @@ impl Transaction {
     pub async fn log_summary(&mut self, stock_id: u64) -> Result<LogSummary, StoreError> {
         let mut summary = LogSummary::default();
         loop {
-            let values =
-                [stock_id, summary.next_version, ENTRIES_PER_SUMMARY_QUERY].map(Into::into);
+            let values = [stock_id, summary.next_version, ENTRIES_PER_QUERY].map(Into::into);
             let page = self
                 .query_rows(
                     Statement::new(&SELECT_ENTRIES_OLDEST_FIRST, values),
@@ -163,7 +163,7 @@ impl Transaction {
                 )
                 .await?;
             page.iter().for_each(|entry| summary.add(entry));
-            if (page.len() as u64) < ENTRIES_PER_SUMMARY_QUERY {
+            if (page.len() as u64) < ENTRIES_PER_QUERY {
                 return Ok(summary);
             }
         }

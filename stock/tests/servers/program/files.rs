@@ -66,7 +66,7 @@ async fn an_imported_delivery_updates_caches_and_resident_records() {
 }
 
 #[tokio::test]
-async fn an_import_without_the_redis_settings_rejects_rows_of_resident_records() {
+async fn an_import_needs_the_shared_cache_and_rejects_resident_records_without_their_repository() {
     let (backend, redis) = (
         Backend::mariadb().await,
         RedisServer::start().await.unwrap(),
@@ -81,7 +81,11 @@ async fn an_import_without_the_redis_settings_rejects_rows_of_resident_records()
         .change(1, "lock", json!({"quantity": 1}))
         .await
         .ok();
-    let said = shop.apply("sku,stock\nHOT,5\nCOLD,5\n").await;
+    let file = "sku,stock\nHOT,5\nCOLD,5\n";
+    let said = shop.stops_at(file, &[]).await;
+    said.has_error("stock: ", "set REDIS_HOST").has_messages(1);
+    let shop = shop_with_redis(&backend, &redis, "row-lock");
+    let said = shop.apply(file).await;
     said.is(1, "0 created, 1 reset, 0 unchanged, 1 refused")
         .has_error("refused: line 2", "is resident");
     let said = shop
@@ -169,10 +173,10 @@ async fn an_import_assigns_a_sku_to_a_variant_despite_a_concurrent_shipment() {
 }
 
 #[tokio::test]
-async fn importing_an_old_file_warns_before_it_restores_shipped_units() {
+async fn a_repeated_list_does_not_restore_shipped_units() {
     let backend = Backend::mariadb().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
-    files::an_old_sheet_does_not_raise_shipped_records_silently(&shop).await;
+    files::only_a_repeated_list_is_doubted(&shop).await;
 }
 
 /// Locks 3 of the 10 units of variant 2, and commits that once the import waits for the row.
@@ -257,4 +261,21 @@ async fn any_skus_survive_export_and_import() {
     let backends = tokio::join!(Backend::mariadb(), Backend::mariadb());
     let shop = |backend: &Backend| Shop::with(&[("DATABASE_URL", &backend.url)]);
     files::any_skus_survive(&shop(&backends.0), &shop(&backends.1)).await;
+}
+
+#[tokio::test]
+async fn an_import_needs_no_cache_ten_minutes_after_the_last_instance_has_used_one() {
+    let (backend, redis) = tokio::join!(Backend::mariadb(), RedisServer::start());
+    let redis = redis.unwrap();
+    drop(shop_with_redis(&backend, &redis, "row-lock").serve().await);
+    let (shop, file) = (
+        Shop::with(&[("DATABASE_URL", &backend.url)]),
+        "sku,stock\nA,1\n",
+    );
+    shop.stops_at(file, &[])
+        .await
+        .has_error("stock: ", "wait ten minutes");
+    let wait = "UPDATE stock_facts SET number = number - 601 WHERE name = 'shared_cache'";
+    backend.run_sql(wait).await;
+    shop.apply(file).await.is_clean();
 }

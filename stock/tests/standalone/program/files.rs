@@ -3,16 +3,17 @@
 mod advice;
 mod control_total;
 mod deliveries;
+mod doubts;
+mod messages;
 mod names;
 mod numbers;
 mod products;
 mod rules;
 mod shapes;
-mod subtotals;
 mod sums;
 mod systems;
+mod totals;
 mod unread;
-mod warnings;
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -136,7 +137,7 @@ async fn an_import_rejects_rows_that_contradict_the_database_or_have_committed_u
     let file = "sku,variant_id,product_id,stock,Committed (not editable)\n\
         007,2,,1,0\n7,1,,1,0\n007,1,6,1,0\nNEW,,,9,2\n007,,,1,1\n";
     let said = shop.import(file, &[]).await;
-    said.is(1, "0 to create, 0 to reset, 1 unchanged, 4 invalid")
+    said.is(1, "0 to create, 0 to reset, 0 unchanged, 5 invalid")
         .has_error(
             "invalid: line 2, column `variant_id`",
             "belongs to variant 1",
@@ -151,23 +152,8 @@ async fn an_import_rejects_rows_that_contradict_the_database_or_have_committed_u
         )
         .has_error(
             "invalid: line 5, column `Committed (not editable)`, value `2`",
-            "on sale again",
+            "--accept held-back (2 rows: lines 5, 6",
         );
-}
-
-#[tokio::test]
-async fn an_import_warns_about_new_skus_and_ids_that_look_damaged() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,stock\n007,1\nTee,1\n").await;
-    let file =
-        "sku,variant_id,stock\n7,,1\nTEE,,1\ncap,,1\nCap,,1\nTee,,1\n,123456789012345000,1\n";
-    let said = shop.apply(file).await;
-    said.is(0, "5 created, 0 reset, 1 unchanged")
-        .has_error("warning: line 2, column `sku`, value `7`", "from `007`")
-        .has_error("warning: line 3, column `sku`, value `TEE`", "from `Tee`")
-        .has_error("warning: line 5, column `sku`, value `Cap`", "in line 4")
-        .has_error("warning: line 7, column `variant_id`", "rounded");
-    assert_eq!(said.errors.lines().count(), 4, "{said:#?}");
 }
 
 #[tokio::test]

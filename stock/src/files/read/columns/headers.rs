@@ -8,50 +8,32 @@ pub(super) const SKU_HEADERS: &[&str] = &["sku", "variantsku"];
 pub(super) const WAREHOUSE_HEADERS: &[&str] =
     &["warehouse", "warehouseid", "sourcecode", "location"];
 
-/// More headers that mean a warehouse, such as Zoho's. These columns are only read if the user
-/// selects them with `--column`.
-///
-/// NOTE: a delivery fails if one of these columns lists several locations, so adding a header here
-/// would break scripts. Add it to [`LOCATION_WORDS`] instead, which only causes a warning.
-pub(super) const OPT_IN_WAREHOUSE_HEADERS: &[&str] = &[
-    "warehousename",
-    "warehousecode",
-    "locationname",
-    "locationcode",
-    "locationid",
-    "inventorylocation",
-    "stocklocation",
-];
+/// The headers of other columns that may have warehouses. They are only read if the user selects
+/// them with `--column`.
+pub(super) const LOCATION_WORDS: &str = "warehouse whse location inventorylocation store shop branch site \
+    inventorysite destination depot outlet facility shipto deliverto";
 
-/// Words that suggest a location when they appear anywhere in a header.
-const LOCATION_WORDS: &str = "warehouse whse location store shop branch site destination depot \
-    outlet facility shipto deliverto";
-
-/// Suffixes that may be attached to one of the [`LOCATION_WORDS`], as in `storeid`.
-const LOCATION_SUFFIXES: [&str; 6] = ["", "s", "name", "code", "id", "no"];
-
-/// Words that show that a header does not name a location, as in `Store price` or `Bin location`.
-const NON_LOCATION_WORDS: &str = "price cost qty quantity units count available hand date url \
-    category view enabled bin shelf aisle rack";
-
-/// Like [`NON_LOCATION_WORDS`], but not at the start of a header: `Outlet tax` is a tax, whereas
-/// `Tax warehouse` is a place.
-const NON_LOCATION_LATER_WORDS: &str = "tax taxes taxable vat gst prices pricing costs msrp rrp \
-    amount rate fee discount margin markup currency level min max minimum maximum sku status";
+/// What may be attached to one of the [`LOCATION_WORDS`], as in `Stock site` and `Store ID`.
+const LOCATION_PREFIXES: [&str; 4] = ["", "stock", "receiving", "destination"];
+const LOCATION_SUFFIXES: [&str; 8] = ["", "s", "name", "code", "id", "no", "number", "#"];
 
 /// Known headers that also occur as values, such as QuickBooks' item type `Inventory`.
 pub(super) const VALUE_LIKE_HEADERS: &[&str] = &["inventory", "stock", "warehouse", "location"];
+
+/// Words for the units of open orders.
+const ORDERED_UNIT_WORDS: &str = "locked reserved committed allocated";
+
+/// Words for units that are on hand, but cannot be sold.
+const UNSELLABLE_UNIT_WORDS: &str = "unavailable damage damaged damages broken defective rejected";
 
 /// Words for units that have not arrived.
 const MISSING_UNIT_WORDS: &str =
     "backorder backorders backordered bo cancel cancelled canceled missing short shortage";
 
-/// Words for units that have arrived, but cannot be sold.
-const DAMAGED_UNIT_WORDS: &str = "damage damaged damages broken defective rejected";
-
-/// Words that show that a header does not count missing or damaged units, as in WooCommerce's
+/// Words that show that a header counts none of these units, as in `Not allocated` or WooCommerce's
 /// `Backorders allowed?`.
-const NON_SHORTFALL_WORDS: &str = "allow allowed date id code reason price cost value amount";
+const NON_HELD_BACK_WORDS: &str =
+    "not non un allow allowed date id code bin reason description price cost value amount";
 
 /// Headers for counted units. If a file has one, its stock level column is read as the stock before
 /// the count.
@@ -68,10 +50,10 @@ pub(super) const STOCK_LEVEL_HEADERS: &[&str] = &[
     "variantinventoryqty",
 ];
 
-/// eBay's SKU header and Wix's quantity header, which are only used if none of the usual headers is
+/// The headers of eBay, Wix and BigCommerce, which are only used if none of the usual headers is
 /// present.
-pub(super) const FALLBACK_SKU_HEADERS: &[&str] = &["customlabelsku"];
-pub(super) const FALLBACK_STOCK_LEVEL_HEADERS: &[&str] = &["inventory"];
+pub(super) const FALLBACK_SKU_HEADERS: &[&str] = &["customlabelsku", "productcode/sku"];
+pub(super) const FALLBACK_STOCK_LEVEL_HEADERS: &[&str] = &["inventory", "currentstocklevel"];
 
 pub(super) const EXPECTED_STOCK_HEADERS: &[&str] = &["expected", "expectedstock"];
 
@@ -81,25 +63,6 @@ pub(super) const EXPORT_HEADERS: &[&str] = &["availablestock", "lockedstock", "r
 /// [`EXPORT_HEADERS`] without `Reserved stock`, which other systems write next to their sellable
 /// units.
 pub(super) const EXPORT_ONLY_HEADERS: &[&str] = &["availablestock", "lockedstock"];
-
-/// Units of open orders.
-pub(super) const OPEN_ORDER_UNITS_HEADERS: &[&str] = &[
-    "locked",
-    "lockedstock",
-    "reserved",
-    "reservedstock",
-    "committed",
-    "committednoteditable",
-];
-
-/// Words that suggest units of open orders in any other header, as in `Reserved Qty`.
-const OPEN_ORDER_WORDS: &str = "reserved committed allocated";
-
-/// Words that show that a header does not count such units, as in `Not allocated`.
-const NON_OPEN_ORDER_WORDS: &str = "not non un date id code bin price cost value";
-
-/// Units that are on hand, but damaged or held back.
-pub(super) const UNAVAILABLE_HEADERS: &[&str] = &["unavailable", "unavailablenoteditable"];
 
 /// Units that are for sale.
 pub(super) const AVAILABLE_HEADERS: &[&str] = &[
@@ -123,7 +86,7 @@ pub(super) const STOCK_TRACKING_HEADERS: &[(&str, &str)] = &[
     ("variantinventorytracker", ""),
     // Medusa writes `false`.
     ("variantmanageinventory", "false"),
-    // Vendure writes `false`.
+    // Vendure writes `false`. BigCommerce has the same header, and words of its own.
     ("trackinventory", "false"),
     // Loyverse writes `n`.
     ("trackstock", "n"),
@@ -211,36 +174,19 @@ pub(super) fn delivered_units_rank(header: &str) -> Option<usize> {
     })
 }
 
-/// Whether a column may give each row's location. Headers such as `Store 12`, `Warehouse Stock` or
-/// `Low stock [Store]` do not qualify, because they hold a figure for a single location.
-pub(super) fn may_name_locations(header: &str) -> bool {
-    let before_brackets = header.split(" [").next().unwrap_or_default();
-    let text = spaced_words(before_brackets);
-    let last = text.split_whitespace().last().unwrap_or_default();
-    let is_figure = ["stock", "inventory"].contains(&last) || last.parse::<u32>().is_ok();
-    let text = text
-        .replace(" ship to ", " shipto ")
-        .replace(" deliver to ", " deliverto ");
-    let has_location = |ending: &&str| {
-        let mut words = text.split(' ').filter_map(|word| word.strip_suffix(ending));
-        words.any(|word| LOCATION_WORDS.split(' ').any(|known| known == word))
+/// Whether a column may give each row's location. The whole header must match, because `Store 12`
+/// or `Warehouse Stock` hold a figure for a single location.
+pub(super) fn may_name_locations(simplified: &str) -> bool {
+    let is_location = |rest: &str| {
+        let mut stems = LOCATION_SUFFIXES
+            .iter()
+            .filter_map(|end| rest.strip_suffix(end));
+        stems.any(|stem| LOCATION_WORDS.split(' ').any(|word| word == stem))
     };
-    let later_words = text.trim_start().trim_start_matches(char::is_alphanumeric);
-    !is_figure
-        && !text.contains(" reorder point ")
-        && !has_any_word(later_words, NON_LOCATION_LATER_WORDS)
-        && !has_any_word(&text, NON_LOCATION_WORDS)
-        && LOCATION_SUFFIXES.iter().any(has_location)
-}
-
-/// Whether a header has the form of Lightspeed's `inventory_Main_Outlet`, which holds the stock of
-/// one location.
-pub(super) fn may_be_stock_of_one_location(header: &str) -> bool {
-    let text = spaced_words(header);
-    let Some(("inventory" | "stock", location)) = text.trim().split_once(' ') else {
-        return false;
-    };
-    !mentions_units(location) && !has_any_word(&text, "id code no level balance total")
+    let starts = LOCATION_PREFIXES.iter();
+    starts
+        .filter_map(|start| simplified.strip_prefix(start))
+        .any(is_location)
 }
 
 /// Whether two headers start with the same word, as `Stock Leeds` and `Stock York` do.
@@ -248,26 +194,33 @@ pub(super) fn start_alike(header: &str, other: &str) -> bool {
     spaced_words(header).split_whitespace().next() == spaced_words(other).split_whitespace().next()
 }
 
-/// Whether a column counts missing or damaged units that the column `quantity` may include. Units
-/// that have arrived include no missing ones, and accepted units include no damaged ones either.
-pub(super) fn counts_missing_or_damaged_units(header: &str, quantity: &str) -> bool {
-    let text = spaced_words(header)
-        .replace(" back order", " backorder")
-        .replace(" b o ", " bo ");
-    let is_included = match delivered_units_rank(quantity) {
-        None => has_any_word(&text, MISSING_UNIT_WORDS) || has_any_word(&text, DAMAGED_UNIT_WORDS),
-        Some(0) => false,
-        Some(_) => has_any_word(&text, DAMAGED_UNIT_WORDS),
-    };
-    is_included && !has_any_word(&text, NON_SHORTFALL_WORDS)
+/// Why the units in a column are not for sale.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::files::read) enum HeldBack {
+    Ordered,
+    Unsellable,
+    Missing,
 }
 
-/// Whether a column may count the units of open orders.
-pub(super) fn may_count_open_orders(header: &str) -> bool {
-    // Separate the words of `quantitycommitted` too.
+/// Which units a column counts, if they are not for sale.
+pub(super) fn held_back_kind(header: &str) -> Option<HeldBack> {
+    // Separate the words of `quantitycommitted` and `RESERVEDSTOCK` too.
     let without = |text: String, word: &&str| text.replace(word, " ");
-    let text = QUANTITY_WORDS.iter().fold(spaced_words(header), without);
-    has_any_word(&text, OPEN_ORDER_WORDS) && !has_any_word(&text, NON_OPEN_ORDER_WORDS)
+    let others = QUANTITY_WORDS.iter().chain(&["stock", "not editable"]);
+    let text = others
+        .fold(spaced_words(header), without)
+        .replace(" back order", " backorder")
+        .replace(" b o ", " bo ");
+    let kinds = [
+        (NON_HELD_BACK_WORDS, None),
+        (ORDERED_UNIT_WORDS, Some(HeldBack::Ordered)),
+        (UNSELLABLE_UNIT_WORDS, Some(HeldBack::Unsellable)),
+        (MISSING_UNIT_WORDS, Some(HeldBack::Missing)),
+    ];
+    kinds
+        .into_iter()
+        .find(|(words, _)| has_any_word(&text, words))?
+        .1
 }
 
 /// Whether a header has a word for a quantity of any kind.

@@ -6,11 +6,9 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use super::headers::{
-    AVAILABLE_HEADERS, COUNTED_UNITS_HEADERS, EXPORT_ONLY_HEADERS, FALLBACK_STOCK_LEVEL_HEADERS,
-    FOREIGN_ID_HEADERS, OPT_IN_WAREHOUSE_HEADERS, SKU_SUBSTITUTE_HEADERS, STOCK_LEVEL_HEADERS,
-    STOCK_TRACKING_HEADERS, counts_missing_or_damaged_units, delivered_units_rank,
-    may_be_stock_of_one_location, may_count_open_orders, may_have_units, may_name_locations,
-    mentions_units, start_alike,
+    AVAILABLE_HEADERS, EXPORT_ONLY_HEADERS, FOREIGN_ID_HEADERS, HeldBack, LOCATION_WORDS,
+    SKU_SUBSTITUTE_HEADERS, STOCK_TRACKING_HEADERS, delivered_units_rank, held_back_kind,
+    may_have_units, may_name_locations, mentions_units, start_alike,
 };
 use super::{AVAILABLE_COLUMN_NAME, ColumnRole, Columns, ImportMode};
 use crate::files::quoting::{quoted, shell_argument_if_safe};
@@ -24,12 +22,7 @@ const MAX_SUGGESTED_QUANTITY_COLUMNS: usize = 6;
 const MAY_BE_DELIVERY_HINT: &str =
     "An import sets the stock to these quantities; to add a delivery instead, also use --add ID";
 
-/// How many unread columns to list. Columns that may get a warning are always listed, even beyond
-/// this limit.
 const MAX_LISTED_UNREAD_COLUMNS: usize = 10;
-
-/// How many columns are checked for each kind of warning.
-const MAX_CHECKED_COLUMNS_PER_WARNING: usize = 20;
 
 impl Columns {
     /// The flag that gives a role to the column at this position. `None` if a shell would need
@@ -39,12 +32,7 @@ impl Columns {
         role: ColumnRole,
         position: usize,
     ) -> Option<String> {
-        // A header may be wrapped in its cell, and `--column` ignores all white space.
-        let header = self.headers[position]
-            .replace("\r\n", " ")
-            .replace('\n', " ");
-        let value = shell_argument_if_safe(&format!("{}={header}", role.name()))?;
-        Some(format!("--column {value}"))
+        column_flag(role.name(), &self.headers[position])
     }
 
     /// Like [`role_flag_if_shell_safe`](Self::role_flag_if_shell_safe), but with a placeholder for
@@ -58,29 +46,22 @@ impl Columns {
         flag.unwrap_or_else(|| format!("--column {}=HEADER", role.name()))
     }
 
-    /// Says how to read only the available units. `None` if no column can have them.
-    pub(crate) fn advice_for_available_units(&self) -> Option<String> {
-        if let Some(&position) = self.unassigned_with_header(AVAILABLE_HEADERS).first() {
-            let flag = self.role_flag_if_shell_safe(ColumnRole::Quantity, position)?;
-            return Some(format!("read only the available units with {flag}"));
+    /// Says how to read only the available units.
+    pub(crate) fn advice_for_available_units(&self) -> String {
+        if self.mode != ImportMode::Delivery
+            && let Some(&position) = self.unassigned_with_header(AVAILABLE_HEADERS).first()
+        {
+            let flag = self.flag_or_placeholder(ColumnRole::Quantity, position);
+            return format!("Read only the available units with {flag}");
         }
-        // No header is known to mean "available units". The column that is read as the quantity may
-        // hold them, but only the user can tell. Suggest that column, unless its header is known to
-        // mean the total stock.
-        let is_known = [
-            COUNTED_UNITS_HEADERS,
-            STOCK_LEVEL_HEADERS,
-            FALLBACK_STOCK_LEVEL_HEADERS,
-        ]
-        .iter()
-        .any(|headers| self.quantity_is_one_of(headers));
-        let header = &self.headers[self.position(ColumnRole::Quantity).filter(|_| !is_known)?];
-        let value = shell_argument_if_safe(&format!("{AVAILABLE_COLUMN_NAME}={header}"));
-        let value = value.unwrap_or_else(|| format!("{AVAILABLE_COLUMN_NAME}=HEADER"));
-        Some(format!(
-            "if {} has only the available units, use --column {value}",
-            quoted(header)
-        ))
+        let header = self.quantity_header();
+        let flag = column_flag(AVAILABLE_COLUMN_NAME, header);
+        format!(
+            "Subtract them from {} if it includes them, and then confirm with {} that it has only \
+             available units",
+            quoted(header),
+            flag.unwrap_or_else(|| format!("--column {AVAILABLE_COLUMN_NAME}=HEADER"))
+        )
     }
 
     /// Whether the file has a header that only `stock export` writes.
@@ -134,16 +115,15 @@ impl Columns {
         )
     }
 
-    /// The warning for a delivery whose quantity was recognized by a header such as `Stock`. Of the
+    /// The error for a delivery whose quantity was recognized by a header such as `Stock`. Of the
     /// recognized headers, only `Quantity` and `Qty` do not mean a stock level.
-    pub(in crate::files::read) fn stock_level_as_delivery_warning(&self) -> Option<String> {
+    pub(in crate::files::read) fn stock_level_as_delivery_error(&self) -> Option<String> {
         let position = self.position(ColumnRole::Quantity)?;
         (!self.quantity_is_one_of(&["quantity", "qty"])).then(|| {
             format!(
-                "{} usually means a stock level, but this delivery adds it to the stock. Name the \
-                 units that have arrived with --column quantity=HEADER, even if they are in this \
-                 column",
-                quoted(&self.headers[position])
+                "{} usually means a stock level, but --add would add it to the stock: {}",
+                quoted(&self.headers[position]),
+                self.advice_for_delivered_units(position)
             )
         })
     }
@@ -202,17 +182,6 @@ impl Columns {
         flags.join(" or ")
     }
 
-    pub(super) fn find_separate_on_hand_column(&self) -> Option<usize> {
-        if self.quantity_is_one_of(COUNTED_UNITS_HEADERS)
-            || self.quantity_is_one_of(STOCK_LEVEL_HEADERS)
-        {
-            return None;
-        }
-        self.unassigned_with_header(STOCK_LEVEL_HEADERS)
-            .first()
-            .copied()
-    }
-
     pub(super) fn find_sale_status_column(&self) -> Option<usize> {
         let is_stock_sources = self.has_any_header(&["sourcecode"]);
         let header = if is_stock_sources {
@@ -228,21 +197,14 @@ impl Columns {
         STOCK_TRACKING_HEADERS.iter().find_map(find)
     }
 
-    /// Lists the unread columns, starting with all that may get a warning, and then those that may
-    /// have quantities. `numeric` has the positions of the columns with numbers. `None` if every
-    /// column is read.
+    /// Lists the unread columns, starting with those that may have quantities. `numeric` has the
+    /// positions of the columns with numbers. `None` if every column is read.
     pub(in crate::files::read) fn list_unread_columns(
         &self,
         numeric: &BTreeSet<usize>,
     ) -> Option<String> {
-        let mut listed = [
-            &self.unread_locations[..],
-            &self.shortfalls,
-            &self.unread_open_orders,
-        ]
-        .concat();
-        let mut others = Vec::from_iter(self.unread_positions().filter(|at| !listed.contains(at)));
-        others.sort_by_cached_key(|at| {
+        let mut unread = Vec::from_iter(self.unread_positions());
+        unread.sort_by_cached_key(|at| {
             let header = &self.headers[*at];
             let is_like_quantity = start_alike(header, self.quantity_header());
             Reverse((
@@ -251,76 +213,64 @@ impl Columns {
                 is_like_quantity,
             ))
         });
-        let room = MAX_LISTED_UNREAD_COLUMNS
-            .saturating_sub(listed.len())
-            .min(others.len());
-        listed.extend(&others[..room]);
-        let headers = Vec::from_iter(listed.iter().map(|at| quoted(&self.headers[*at])));
-        let list = match others.len() - room {
+        let listed = unread.iter().take(MAX_LISTED_UNREAD_COLUMNS);
+        let headers = Vec::from_iter(listed.map(|at| quoted(&self.headers[*at])));
+        let list = match unread.len() - headers.len() {
             0 => headers.join(", "),
             left_out => format!("{} and {left_out} more", headers.join(", ")),
         };
-        (!listed.is_empty()).then_some(list)
+        (!unread.is_empty()).then_some(list)
     }
 
-    /// Whether this header certainly means a warehouse, unlike `Store` or `Ship To`.
-    pub(in crate::files::read) fn surely_has_warehouses(&self, position: usize) -> bool {
-        OPT_IN_WAREHOUSE_HEADERS.contains(&self.simplified[position].as_str())
-    }
-
-    /// Whether a cell in one of the columns of
-    /// [`find_location_columns`](Self::find_location_columns) names a place. With `--column
-    /// available=`, a column such as `Depot` may have another location's units, and so may
-    /// `inventory_Depot` if a count reads `inventory_Main`.
+    /// Whether a cell in one of the `unread_locations` names a place. Next to `--column
+    /// available=Leeds`, a column such as `Depot` has another location's units instead.
     pub(in crate::files::read) fn cell_names_location(&self, position: usize, cell: &str) -> bool {
-        if self.surely_has_warehouses(position) {
-            return !cell.is_empty();
-        }
-        let headers = [self.quantity_header(), &self.headers[position]];
         let is_stock_elsewhere = || {
-            self.mode != ImportMode::Delivery
-                && headers.into_iter().all(may_be_stock_of_one_location)
+            self.is_named_available
+                && self.mode != ImportMode::Delivery
+                && !mentions_units(self.quantity_header())
+                && LOCATION_WORDS
+                    .split(' ')
+                    .any(|word| word == self.simplified[position])
         };
-        let is_units = may_be_units(cell) && (self.is_named_available || is_stock_elsewhere());
-        cell.contains(char::is_alphanumeric) && !is_units
+        cell.contains(char::is_alphanumeric) && !(may_be_units(cell) && is_stock_elsewhere())
     }
 
-    /// The unread columns that may have warehouses, the certain ones first.
+    /// The unread columns that may have warehouses.
     pub(super) fn find_location_columns(&self) -> Vec<usize> {
-        let is_likely =
-            |at: &usize| !self.surely_has_warehouses(*at) && may_name_locations(&self.headers[*at]);
-        let certain = self
-            .unassigned_with_header(OPT_IN_WAREHOUSE_HEADERS)
-            .into_iter();
-        let all = certain.chain(self.unread_positions().filter(is_likely));
-        all.take(MAX_CHECKED_COLUMNS_PER_WARNING).collect()
+        let unread = self.unread_positions();
+        unread
+            .filter(|at| may_name_locations(&self.simplified[*at]))
+            .collect()
     }
 
-    /// The unread columns of a delivery that count units which its quantity may wrongly include.
-    pub(super) fn find_missing_or_damaged_columns(&self) -> Vec<usize> {
-        let quantity = self.quantity_header();
-        let found = self
-            .unread_positions()
-            .filter(|at| counts_missing_or_damaged_units(&self.headers[*at], quantity));
-        found.take(MAX_CHECKED_COLUMNS_PER_WARNING).collect()
-    }
-
-    /// The unread columns that may count the units of open orders.
-    pub(super) fn find_open_order_columns(&self) -> Vec<usize> {
-        let found = self
-            .unread_positions()
-            .filter(|at| may_count_open_orders(&self.headers[*at]));
-        found.take(MAX_CHECKED_COLUMNS_PER_WARNING).collect()
-    }
-
-    fn quantity_header(&self) -> &str {
-        let position = self.position(ColumnRole::Quantity);
-        position.map_or("", |at| &self.headers[at])
+    /// The columns with units that are not for sale, unless the quantity's header shows that it
+    /// excludes them. Only what was ordered from a supplier can include missing units, and what was
+    /// accepted includes no damaged ones.
+    pub(super) fn find_held_back_columns(&self) -> Vec<(usize, HeldBack)> {
+        let arrival = delivered_units_rank(self.quantity_header());
+        let may_be_included = |kind: &HeldBack| match kind {
+            HeldBack::Ordered => true,
+            HeldBack::Unsellable => arrival != Some(0),
+            HeldBack::Missing => self.mode == ImportMode::Delivery && arrival.is_none(),
+        };
+        let kind_of = |at: usize| held_back_kind(&self.headers[at]).filter(may_be_included);
+        let unread = self.unread_positions();
+        unread.filter_map(|at| Some((at, kind_of(at)?))).collect()
     }
 
     fn unread_positions(&self) -> impl Iterator<Item = usize> {
-        let is_read =
-            |at: usize| self.positions.contains(&Some(at)) || self.committed.contains(&at);
+        let is_read = |at: usize| {
+            self.positions.contains(&Some(at)) || self.held_back.iter().any(|held| held.0 == at)
+        };
         (0..self.headers.len()).filter(move |at| !self.headers[*at].is_empty() && !is_read(*at))
     }
+}
+
+/// `--column NAME=HEADER`, unless a shell would need escapes for it.
+fn column_flag(name: &str, header: &str) -> Option<String> {
+    // A header may be wrapped in its cell, and `--column` ignores all white space.
+    let header = header.replace("\r\n", " ").replace('\n', " ");
+    let value = shell_argument_if_safe(&format!("{name}={header}"))?;
+    Some(format!("--column {value}"))
 }

@@ -53,14 +53,8 @@ impl ColumnOverride {
         self.role == ColumnRole::Quantity
     }
 
-    /// Returns the column's name in `--column` if it is only allowed in a stock count.
-    pub(crate) fn name_if_only_for_stock_count(&self) -> Option<&'static str> {
-        match self.role {
-            _ if self.header.is_empty() => None,
-            ColumnRole::Quantity if self.is_available => Some(AVAILABLE_COLUMN_NAME),
-            ColumnRole::Expected => Some(self.role.name()),
-            _ => None,
-        }
+    pub(crate) fn names_expected_stock(&self) -> bool {
+        self.role == ColumnRole::Expected && !self.header.is_empty()
     }
 }
 

@@ -98,7 +98,7 @@ async fn an_import_below_ordered_units_leaves_none_available_with_the_advised_fl
 }
 
 #[tokio::test]
-async fn an_import_warns_once_about_articles_whose_stock_the_source_does_not_track() {
+async fn a_zero_for_an_article_that_the_source_does_not_track_is_no_quantity() {
     for (tracker, yes, no) in [
         ("Variant Inventory Tracker", "shopify", ""),
         ("Variant Manage Inventory", "TRUE", "FALSE"),
@@ -110,9 +110,11 @@ async fn an_import_warns_once_about_articles_whose_stock_the_source_does_not_tra
         };
         let shop = Shop::sqlite();
         let said = shop.import(file(0), &[]).await;
-        said.is(0, "3 to create, 0 to reset, 0 unchanged")
-            .has_error("warning: line 2", "enter its quantity (2 rows: lines 2, 5)")
-            .has_messages(1);
+        said.is(
+            0,
+            "1 to create, 0 to reset, 0 unchanged, 2 without a quantity",
+        )
+        .is_clean();
         shop.apply(file(9)).await.is_clean();
         assert_eq!(shop.levels().await, levels(&[("A", 9), ("B", 0), ("C", 9)]));
     }
@@ -191,22 +193,6 @@ async fn an_import_asks_for_a_header_if_no_flag_can_name_the_missing_column() {
 }
 
 #[tokio::test]
-async fn the_import_warning_for_a_short_row_shows_the_quantity_that_was_read() {
-    let shop = Shop::sqlite();
-    let said = shop
-        .import("sku,name,stock,price\nA,3,599\nB,4,250\n", &[])
-        .await;
-    said.has_error(
-        "warning: line 2, column `stock`, value `599`",
-        "add the missing cells (2 rows: lines 2, 3 `250`)",
-    );
-    shop.apply("sku,name,stock,price\nA,,3,599\nB,,4,250\n")
-        .await
-        .is_clean();
-    assert_eq!(shop.levels().await, levels(&[("A", 3), ("B", 4)]));
-}
-
-#[tokio::test]
 async fn an_import_skips_a_title_row_that_looks_like_the_header() {
     for file in [
         "SKU,Inventory\nsku,stock\nA,3\n",
@@ -232,24 +218,9 @@ async fn an_import_of_a_sellable_column_accepts_rows_with_reserved_units() {
         .is_clean();
     assert_eq!(shop.levels().await, levels(&[("A", 8)]));
 
-    for (levels_before, sellable) in [
-        ("On hand;Reserved", "Sellable"),
-        ("Stock;Reserved stock", "Sellable"),
-        ("Qty;Committed", "Free to sell"),
-    ] {
-        let shop = Shop::sqlite();
-        let quantity = format!("quantity={sellable}");
-        let flags = ["--column", "sku=Item", "--column", &quantity];
-        for (row, units) in [("A;10;2;8", 8), ("A;10;3;7", 7)] {
-            let file = format!("Item;{levels_before};{sellable}\n{row}\nB;1;2;0\n");
-            shop.apply_with(file, &flags).await.is_clean();
-            assert_eq!(shop.levels().await, levels(&[("A", units), ("B", 0)]));
-        }
-    }
-
     let count = "SKU;On hand;Reserved;Found\nC;10;2;9\n";
     let said = shop.import(count, &["--column", "quantity=Found"]).await;
-    said.has_error("invalid: line 2", "from open orders on sale again");
+    said.has_error("invalid: line 2", "--column available=Found");
 }
 
 #[tokio::test]

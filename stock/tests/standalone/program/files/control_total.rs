@@ -9,13 +9,13 @@ async fn a_dry_run_and_the_import_print_the_same_control_total_below_the_summary
         ("A,,12\nB,,1\nC,,5\nNEW,,4", "", [22_u128, 6, 6]),
         ("A,,12\nA,,12\nB,,", "", [12, 2, 0]),
         ("A,,12\nNEW,,4", "--create-only", [16, 4, 0]),
-        ("A,,12", "--absent=zero", [12, 2, 9]),
+        ("A,,12", "--absent=zero --accept=absent", [12, 2, 9]),
         ("A,,12\nC,,2", "", [14, 2, 0]),
         ("A,,12\nC,,2", "--below-committed=zero", [14, 2, 2]),
         ("A,1,12\nA,2,3\nNEW,,4", "--add=n1", [19, 19, 0]),
         ("A,1,100\nA,2,5\nA,All,105", "--repeats=add", [210, 200, 0]),
         (
-            "A,1,100\nA,2,5\nA,Total,105\nTotal,,105",
+            "A,1,100\nA,2,5\nB,1,x\nTotal,,105",
             "--repeats=add --skip-invalid",
             [105, 95, 0],
         ),
@@ -79,4 +79,15 @@ async fn the_control_total_counts_only_what_this_run_reads_and_changes() {
         let said = shop.apply_with(file, &flags).await;
         said.is(0, &format!("control total: {total} and removes 0"));
     }
+}
+
+#[tokio::test]
+async fn the_control_total_shows_no_change_if_an_invalid_row_stops_the_import() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,qty\nA,10\n").await;
+    let said = shop.stops_at("sku,qty\nA,5\nB,many\n", &[]).await;
+    said.is(
+        1,
+        "control total: 5 units in the valid rows; the import changes nothing",
+    );
 }

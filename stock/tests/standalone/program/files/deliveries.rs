@@ -1,4 +1,4 @@
-//! `stock import --add`, and the warnings of a count that looks like a delivery.
+//! `stock import --add`, and the errors for a count that looks like a delivery.
 
 use serde_json::json;
 
@@ -71,7 +71,7 @@ async fn a_delivery_import_rejects_another_quantity_under_an_already_booked_id()
 #[tokio::test]
 async fn a_delivery_import_skips_all_rows_of_a_record_that_has_an_invalid_row() {
     for (row, cause) in [
-        ("MUG,,0,-3", "a negative number; expected 0 or more"),
+        ("MUG,,0,-3", "take these units out with a `remove`"),
         ("MUG,,0,", "no quantity"),
         (",1,0,many", "not a number"),
         ("MUG,,O,3", "the warehouse has no number"),
@@ -94,7 +94,7 @@ async fn a_delivery_import_skips_all_rows_of_a_record_that_has_an_invalid_row() 
 #[tokio::test]
 async fn a_delivery_import_ignores_stock_take_columns_and_rejects_stock_take_flags() {
     let shop = shop().await;
-    let file = "sku,expected,qty,reserved\nMUG,15,12,2\nCAP,5,5,1\n";
+    let file = "sku,expected,qty\nMUG,15,12\nCAP,5,5\n";
     for flags in [
         &["--from-line", "2"][..],
         &["--absent", "zero"],
@@ -104,7 +104,6 @@ async fn a_delivery_import_ignores_stock_take_columns_and_rejects_stock_take_fla
         &["--create-only"],
         &["--regroup"],
         &["--column", "expected=expected"],
-        &["--column", "available=qty"],
     ] {
         let said = book(&shop, "7", file, flags).await;
         let names_both = said.errors.contains(flags[0]) && said.errors.contains("--add");
@@ -214,15 +213,32 @@ async fn a_delivery_import_advises_to_ignore_the_ids_of_a_supplier() {
     }
     let file = "SKU,Product ID,Warehouse,Qty\nMUG,900,1,12\n";
     let said = shop().await.import(file, &["--add", "7"]).await;
-    said.has_error("warning: line 2", "--column product_id=");
+    said.has_error("invalid: line 2", "--column product_id=");
     let said = book(&shop().await, "7", "ID,SKU,Qty\n1,,12\n", &[]).await;
     assert!(!said.errors.contains("--column"), "{said:?}");
 }
 
 #[tokio::test]
-async fn the_warning_for_a_lookalike_in_a_delivery_says_to_take_booked_units_back() {
-    let said = book(&shop().await, "7", "sku,qty\nMUG.,12\n", &[]).await;
-    said.has_error("warning: line 2", "take them back");
+async fn a_delivery_may_book_a_further_warehouse_if_the_file_also_names_the_booked_one() {
+    let shop = shop().await;
+    let file = |rows| format!("sku,warehouse,qty\n{rows}\n");
+    // More bookings than one query of the log returns.
+    let others = String::from_iter((0..5_000).map(|item| format!("\nS{item},0,1")));
+    for (id, rows) in [
+        ("7", format!("MUG,0,1{others}")),
+        ("7", "TEE,2,1".into()),
+        ("7", "MUG,0,1\nMUG,2,1".into()),
+        ("8", "MUG,3,1".into()),
+    ] {
+        book(&shop, id, &file(rows), &[]).await.is_clean();
+    }
+    let said = shop
+        .import(file(others), &["--add=7", "--warehouse=0=4"])
+        .await;
+    said.is(
+        1,
+        "0 to create, 0 to add to, 0 already booked, 5000 invalid",
+    );
 }
 
 #[tokio::test]
@@ -237,14 +253,13 @@ async fn a_file_without_a_header_does_not_lose_its_first_row_in_silence() {
             let said = shop.apply_with(file, flags).await;
             said.has_error("stock: ", "the header line seems to be missing")
                 .has_error("stock: ", header);
-            assert!(!said.errors.contains("--column"), "{said:?}");
         }
         assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
         let said = shop.import("Artikel;Menge\nMUG;12,00;x\n", flags).await;
         said.has_error("stock: ", "--column sku=HEADER");
         let named = [flags, &["--column=sku=MUG", "--column=quantity=12"]].concat();
         let said = shop.import("MUG,12\nCAP,6\n", &named).await;
-        said.has_error("warning: line 1", "is a number");
+        said.has_error("stock: file.csv: line 1", "is a number");
     }
 }
 
@@ -256,11 +271,10 @@ async fn an_import_that_looks_like_a_delivery_suggests_the_add_flag() {
         .has_error("stock: ", "--add ID");
     for (flags, cell) in [(&[][..], "+12"), (&["--apply"], "'+12")] {
         let said = shop.import(format!("sku,qty\nMUG,{cell}\n"), flags).await;
-        let start =
-            format!("warning: line 2, column `qty`, value `{cell}`: the import sets the stock");
+        let start = format!("stock: file.csv: line 2: `{cell}` looks like a change");
         said.has_error(&start, "--add ID").has_messages(1);
     }
-    assert_eq!(shop.levels().await, levels(&[("MUG", 12), ("TEE", 10)]));
+    assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
 }
 
 #[tokio::test(flavor = "multi_thread")]

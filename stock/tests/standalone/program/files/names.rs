@@ -10,20 +10,25 @@ fn list<'a>(skus: impl IntoIterator<Item = &'a str>) -> String {
 }
 
 #[tokio::test]
-async fn an_import_warns_about_a_cell_that_holds_a_list_of_skus() {
+async fn an_import_doubts_a_cell_that_holds_a_list_of_skus() {
     let lists = ["TEE-S,TEE-M,TEE-L", "1001,1002", "RED,BLUE", "TEE-S; TEE-M"];
     let skus = ["6,5Y", "SHOE-10,5", "CAP, red", "1,5x2,25"];
     let long = "TEE-S,".repeat(30);
     let file = list(lists.into_iter().chain(skus).chain([&*long]));
     let said = Shop::sqlite().import(file, &[]).await;
-    said.has_error("warning: line 2", "a list of SKUs")
-        .has_error("warning: line 2", "(4 rows: lines 2, 3 `1001,1002`, 4")
+    said.has_error("invalid: line 2", "a list of SKUs")
+        .has_error("invalid: line 2", "(4 rows: lines 2, 3 `1001,1002`, 4")
         .has_error("invalid: line 10", "a list of SKUs")
         .has_messages(2);
+    let shop = Shop::sqlite();
+    shop.apply_with(list(lists), &["--accept=new-skus"])
+        .await
+        .is_clean();
+    shop.apply(list(lists)).await.is_clean();
 }
 
 #[tokio::test]
-async fn an_import_warns_about_a_new_sku_that_resembles_an_existing_one() {
+async fn an_import_doubts_a_new_sku_that_resembles_an_existing_one() {
     let pairs = [
         ("90.750", "90.75"),
         ("80.250", "80,25"),
@@ -42,6 +47,7 @@ async fn an_import_warns_about_a_new_sku_that_resembles_an_existing_one() {
         ("10-12", "2026-10-12"),
         ("4/5", "04. Mai"),
         ("MUG", "MUG."),
+        ("HAT", "hat"),
         ("CAP,", "*cap"),
     ];
     let shop = Shop::sqlite();
@@ -50,7 +56,7 @@ async fn an_import_warns_about_a_new_sku_that_resembles_an_existing_one() {
         .is_clean();
     let said = shop.import(list(pairs.map(|(_, new)| new)), &[]).await;
     for (line, (known, _)) in (2..).zip(pairs) {
-        said.has_error(&format!("warning: line {line},"), &format!("`{known}`"));
+        said.has_error(&format!("invalid: line {line},"), &format!("`{known}`"));
     }
     let others = [
         "90.751",
@@ -66,21 +72,6 @@ async fn an_import_warns_about_a_new_sku_that_resembles_an_existing_one() {
 }
 
 #[tokio::test]
-async fn a_stock_take_import_warns_about_each_record_that_it_creates() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,stock,counted\nA,5,\nB,5,\n")
-        .await
-        .is_clean();
-    let said = shop.apply("sku,stock,counted\nA,5,4\nX,5,4\nY,5,\n").await;
-    said.is(0, "2 created, 1 reset, 0 unchanged")
-        .has_error("warning: line 3", "the count creates `X`")
-        .has_error("warning: line 4", "the count creates `Y`")
-        .has_messages(2);
-    let said = shop.import("sku,counted\nZ,1\n", &[]).await;
-    said.has_error("warning: line 2", "the count creates `Z`");
-}
-
-#[tokio::test]
 async fn invalid_import_rows_with_the_same_cause_share_one_message() {
     let rows = ",Mug,1,-1\nA,Mug,Main Street,1\n".repeat(1_200);
     let file = format!("sku,title,location,qty\n{rows}");
@@ -93,43 +84,7 @@ async fn invalid_import_rows_with_the_same_cause_share_one_message() {
         )
         .has_error("invalid: line 3", "--warehouse NAME=NUMBER")
         .has_error("invalid: line 3", "(1200 rows: lines 3, 5, 7")
-        .has_error("warning: line 4", "(1199 rows: lines 4, 6, 8")
-        .has_messages(4);
-}
-
-#[tokio::test]
-async fn an_import_rejects_or_warns_about_a_totals_row() {
-    let rows = "title,sku,warehouse,qty\nMug,A,1,4\nPen,B,1,5\n";
-    for last in [
-        ",Total,,9",
-        ",Total,1,9",
-        "Total:,,,9",
-        ",,,9",
-        "Gesamtsumme,,,9",
-        "Total,9",
-    ] {
-        let said = Shop::sqlite().import(format!("{rows}{last}\n"), &[]).await;
-        said.has_error("invalid: line 4", "the row looks like a totals row")
-            .has_messages(1);
-    }
-    let said = Shop::sqlite()
-        .import("variant_id,qty\n1,4\nTotal,4\n", &[])
-        .await;
-    said.has_error("invalid: line 3", "the row looks like a totals row");
-    // A row with a SKU is an item, whatever its title says.
-    let said = Shop::sqlite()
-        .import(format!("{rows}Total,C,1,-9\n"), &[])
-        .await;
-    said.has_error("invalid: line 4", "a negative number");
-    let said = Shop::sqlite()
-        .import(format!("{rows}Total Gym,,1,9x\n"), &[])
-        .await;
-    said.has_error("invalid: line 4", "no SKU");
-    let said = Shop::sqlite()
-        .import("sku,qty\nA,4\nSUM-1,5\n合計,9\n", &[])
-        .await;
-    said.has_error("warning: line 4", "may be a totals row")
-        .has_messages(1);
+        .has_messages(3);
 }
 
 #[tokio::test]

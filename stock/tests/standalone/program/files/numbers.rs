@@ -54,16 +54,13 @@ async fn an_import_with_an_ambiguous_decimal_mark_needs_the_decimal_flag() {
 async fn an_import_reads_scientific_notation_and_rejects_rounded_values() {
     let exact = plan(&["1E+00", "1.2E+01", "1.500000e+03", "0E-10"], &[]).await;
     assert_eq!(quantities(exact.is_clean()), [1, 12, 1_500, 0]);
-    let padded = plan(&["1.23E+05"], &[]).await;
-    padded.has_error("warning: line 2", "last digits are missing");
-    assert_eq!(quantities(&padded), [123_000]);
-    let said = plan(&["1.25E+01", "1.23457E+17"], &[]).await;
+    let said = plan(&["1.25E+01", "1.23E+05"], &[]).await;
     said.has_error("invalid: line 2", "not a whole number")
-        .has_error("invalid: line 3", "has rounded");
+        .has_error("invalid: line 3", "may have rounded");
     let id = Shop::sqlite()
         .import("variant_id,qty\n1.2E+03,1\n", &[])
         .await;
-    id.has_error("invalid: line 2", "has rounded");
+    id.has_error("invalid: line 2", "may have rounded");
 }
 
 #[tokio::test]
@@ -86,7 +83,7 @@ async fn an_import_reads_negative_quantities_as_zero_only_with_the_negative_flag
 
 #[tokio::test]
 async fn a_count_with_text_for_a_quantity_says_that_an_empty_cell_changes_nothing() {
-    let shop = Shop::sqlite();
+    let shop = Shop::migrated().await;
     let hint = "an empty cell leaves the item unchanged";
     let said = shop.import("sku,qty\nTEA,-\n", &[]).await;
     said.has_error("invalid: line 2", hint);

@@ -44,10 +44,9 @@ async fn a_regroup_import_moves_the_records_of_all_warehouses_to_the_new_product
     let shop = Shop::sqlite();
     shop.apply("sku,warehouse,product_id,qty\nA,1,5,1\n").await;
     let file = "sku,warehouse,product_id,qty\nA,2,6,1\n";
-    shop.apply(file)
+    shop.stops_at(file, &[])
         .await
-        .has_error("warning: line 2", "--regroup");
-    assert_eq!(products(&shop).await, [5, 6]);
+        .has_error("invalid: line 2", "--regroup");
     shop.apply_with(file, &REGROUP).await.is_clean();
     assert_eq!(products(&shop).await, [6, 6]);
 
@@ -100,9 +99,6 @@ async fn a_create_only_regroup_import_does_not_restore_shipped_units() {
         .is_clean();
     assert_eq!(products(&shop).await, [7]);
     assert_eq!(shop.levels().await, levels(&[("A", 3)]));
-    // The log entry of the new product is no count.
-    let said = shop.import(file, &[]).await;
-    said.has_error("warning: line 2", "units were shipped");
 }
 
 #[tokio::test]
@@ -119,12 +115,13 @@ async fn an_import_without_quantities_does_not_suggest_the_absent_flag() {
 
 #[tokio::test]
 async fn the_products_of_new_records_do_not_depend_on_where_a_batch_ends() {
-    for (stored, [first, second], right, warnings) in [
+    for (stored, [first, second], right, status) in [
         ("", ["", "7"], &[7, 7][..], 0),
         ("", ["7", ""], &[7, 7], 0),
-        ("", ["7", "8"], &[7, 8], 1),
-        ("MUG,1,5,2,1", ["", "7"], &[5, 5, 7], 1),
-        ("MUG,1,,2,1", ["", "7"], &[1, 7, 7], 1),
+        ("", ["7", "8"], &[], 1),
+        ("MUG,1,5,2,1", ["", "7"], &[5], 1),
+        ("MUG,1,,2,1", ["", "7"], &[1], 1),
+        ("MUG,1,5,2,1", ["", "5"], &[5, 5, 5], 0),
     ] {
         for gap in [0, 1_100] {
             let shop = Shop::sqlite();
@@ -138,7 +135,7 @@ async fn the_products_of_new_records_do_not_depend_on_where_a_batch_ends() {
             );
             for flags in [&[][..], &["--apply"]] {
                 let said = shop.import(&file, flags).await;
-                assert_eq!(said.has_messages(warnings).status, Some(0));
+                assert_eq!(said.status, Some(status), "{said:#?}");
             }
             assert_eq!(
                 products(&shop).await,
@@ -157,4 +154,12 @@ async fn a_regrouping_import_creates_a_record_with_the_product_from_another_row(
         let export = shop.export().await;
         assert!(export.ends_with(",0,7,5,5,0,0,\n"), "{export}");
     }
+}
+
+#[tokio::test]
+async fn an_export_in_which_a_variant_has_two_products_loads_as_it_is() {
+    let shop = Shop::migrated().await;
+    let export = shop.export().await + "MUG,1,0,7,5,5,0,0,\nMUG,1,1,8,3,3,0,0,\n";
+    shop.apply(&export).await.is_clean();
+    assert_eq!(shop.export().await, export);
 }

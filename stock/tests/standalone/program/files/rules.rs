@@ -1,7 +1,5 @@
 //! What a file does to records that it names twice, that it does not name, or that exist.
 
-use std::time::SystemTime;
-
 use crate::checks::files;
 use crate::support::backends::Backend;
 use crate::support::files::{Shop, counted, levels};
@@ -10,14 +8,16 @@ const ADD: [&str; 2] = ["--repeats", "add"];
 const ZERO: [&str; 2] = ["--absent", "zero"];
 
 #[tokio::test]
-async fn duplicate_import_rows_get_a_warning_or_are_summed_with_repeats_add() {
+async fn duplicate_import_rows_count_once_with_repeats_agree_and_are_summed_with_repeats_add() {
     let shop = Shop::sqlite();
     let file = "sku,bin,qty\nMUG,shelf,4\nPEN,box,1\nMUG,back room,4\nPEN,box,1\n";
     let said = shop.apply(file).await;
+    said.has_error("invalid: line 4", "line 2 has the same record and quantity")
+        .has_error("invalid: line 4", "--repeats add")
+        .has_messages(2);
+    let said = shop.apply_with(file, &["--repeats=agree"]).await;
     said.is(0, "2 created, 0 reset, 0 unchanged, 2 repeated")
-        .has_error("warning: line 4", "line 2 also has `MUG`")
-        .has_error("warning: line 4", "--repeats add")
-        .has_messages(1);
+        .is_clean();
     assert_eq!(shop.levels().await, levels(&[("MUG", 4), ("PEN", 1)]));
     shop.apply_with(file, &ADD).await.is_clean();
     assert_eq!(shop.levels().await, levels(&[("MUG", 8), ("PEN", 2)]));
@@ -54,7 +54,7 @@ async fn records_missing_from_an_import_are_reported_or_zeroed_with_absent_zero(
     inventory.close().await;
     let before = shop.levels().await;
 
-    let file = "sku,qty\nA,1\nBLANK,\nBAD,many\n,4\n";
+    let file = "sku,qty\nA,1\nBLANK,InStock\nBAD,many\n,4\n";
     let said = shop.apply_with(file, &["--skip-invalid"]).await;
     said.is(
         1,
@@ -79,7 +79,7 @@ async fn records_missing_from_an_import_are_reported_or_zeroed_with_absent_zero(
 }
 
 #[tokio::test]
-async fn absent_zero_names_a_warehouse_without_rows_and_leaves_it_unchanged() {
+async fn absent_zero_doubts_a_file_that_has_no_quantity_for_one_of_its_warehouses() {
     let shop = Shop::sqlite();
     shop.apply("sku,warehouse,qty\nA,0,1\nA,1,5\nA,2,0\n").await;
     let before = shop.levels().await;
@@ -104,11 +104,12 @@ async fn absent_zero_names_a_warehouse_without_rows_and_leaves_it_unchanged() {
         let said = shop.apply_with(file, &flags).await;
         for warehouse in named {
             said.has_error(
-                "warning",
-                &format!("no readable row for warehouse {warehouse}"),
+                "invalid",
+                &format!("no row has a quantity for warehouse {warehouse}"),
             );
         }
-        assert_eq!(said.has_messages(named.len()).status, Some(0));
+        let status = i32::from(!named.is_empty());
+        assert_eq!(said.has_messages(named.len()).status, Some(status));
     }
     assert_eq!(shop.levels().await, before);
 }
@@ -128,30 +129,27 @@ async fn absent_zero_empties_a_warehouse_only_for_a_row_with_a_quantity_or_a_kno
     ] {
         let shop = Shop::sqlite();
         shop.apply("sku,qty\nA,1\nB,5\n").await;
-        let flags = Vec::from_iter(flags.split_whitespace().chain(ZERO));
+        let flags = flags.split_whitespace().chain(ZERO);
+        let flags = Vec::from_iter(flags.chain(["--accept=absent"]));
         let said = shop.apply_with(file, &flags).await;
         let stock = shop.levels().await[&("B".to_owned(), 0)];
         assert_eq!(stock, right, "{file}: {said:#?}");
-        let is_guarded = said.errors.contains("no readable row for warehouse 0");
-        assert_eq!(is_guarded, right > 0, "{file}: {said:#?}");
     }
 }
 
 #[tokio::test]
-async fn absent_zero_warns_once_about_all_records_whose_empty_quantity_keeps_units_on_sale() {
+async fn absent_zero_doubts_all_records_whose_empty_quantity_keeps_units_on_sale() {
     let shop = Shop::sqlite();
     shop.apply("sku,qty\nHAT,2\nCAP,7\nMUG,5\nPEN,0\n").await;
     let before = shop.levels().await;
     let file = |cell| format!("sku,qty\nMUG,\nPEN,\nNEW,\nCAP,{cell}\nHAT,{cell}\nMUG,5\n");
     for cell in ["", "not stocked"] {
-        shop.apply_with(file(cell), &ZERO)
-            .await
-            .has_error(
-                "warning: ",
-                "2 records with available units, starting in line 5",
-            )
-            .has_messages(1)
-            .is(0, "0 created, 0 reset, 1 unchanged, 5 without a quantity");
+        let said = shop.stops_at(&file(cell), &ZERO).await;
+        said.has_error(
+            "invalid: line 5",
+            "--accept absent (2 rows: lines 5, 6 `HAT`)",
+        )
+        .has_messages(1);
     }
     shop.apply(file("")).await.is_clean();
     shop.apply_with(file("InStock"), &ZERO).await.is_clean();
@@ -174,26 +172,60 @@ async fn an_import_zeroes_no_missing_record_while_a_row_is_unreadable() {
         let said = shop
             .apply_with(format!("sku,qty\nA,1\n{row}\n"), &flags)
             .await;
-        said.has_error("refused: 1 record", "line 3 cannot be read");
+        shop.stops_at(&format!("sku,qty\nA,2\n{row}\n"), &ZERO)
+            .await;
+        said.has_error("refused: 1 record", "line 3 names no record clearly");
         assert_eq!(said.status, Some(1));
     }
     assert_eq!(shop.levels().await, before);
 }
 
 #[tokio::test]
-async fn importing_an_old_file_warns_before_it_restores_shipped_units() {
-    files::an_old_sheet_does_not_raise_shipped_records_silently(&Shop::sqlite()).await;
+async fn a_repeated_list_does_not_restore_shipped_units() {
+    files::only_a_repeated_list_is_doubted(&Shop::sqlite()).await;
 }
 
 #[tokio::test]
-async fn an_import_warns_about_possible_shipments_after_the_log_is_pruned() {
+async fn a_list_is_not_doubted_as_repeated_if_its_last_import_was_partial() {
+    for (first, second) in [
+        ("--create-only", "--repeats=add"),
+        ("--repeats=agree --accept=held-back", "--repeats=add"),
+        ("--repeats=add --skip-invalid", "--repeats=add"),
+    ] {
+        let shop = Shop::sqlite();
+        shop.apply("sku,qty\nMUG,1\n").await;
+        let file = "sku,qty,Damaged\nMUG,5,1\nMUG,5,1\nCAP,2,0\n";
+        shop.apply_with(file, &Vec::from_iter(first.split(' ')))
+            .await;
+        shop.apply_with(file, &[second, "--accept=held-back"])
+            .await
+            .is_clean();
+        assert_eq!(shop.levels().await, levels(&[("MUG", 10), ("CAP", 2)]));
+    }
+}
+
+#[tokio::test]
+async fn an_interrupted_list_is_not_doubted_as_repeated_until_it_has_been_applied_whole() {
     let backend = Backend::sqlite().await;
     let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
-    shop.apply("sku,qty\nA,1\n").await;
-    shop.ship("1", &[("A", 1)]).await;
-    backend.store.prune(SystemTime::now()).await.unwrap();
-    let said = shop.import("sku,qty\nA,1\n", &[]).await;
-    said.has_error("warning: line 2", "may have been shipped");
+    let file = format!(
+        "sku,variant_id,qty\nMUG,1,5\n{}CAP,2,5\n",
+        "X,,\n".repeat(1_000)
+    );
+    let fault = "CREATE TRIGGER fault BEFORE INSERT ON product_stocks WHEN NEW.variant_id = 2
+        BEGIN SELECT RAISE(ABORT, 'fault'); END";
+    backend.run_sql(fault).await;
+    shop.apply(&file)
+        .await
+        .has_error("stock: stopped after line 1001", "");
+    backend.run_sql("DROP TRIGGER fault").await;
+    shop.ship("1", &[("MUG", 1)]).await;
+    shop.apply(&file).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("MUG", 5), ("CAP", 5)]));
+    shop.ship("2", &[("MUG", 1)]).await;
+    shop.stops_at(&file, &[])
+        .await
+        .has_error("invalid: line 2", "--accept again");
 }
 
 /// SQLite writes a page of the index of SKUs once for each transaction that changes it.

@@ -34,9 +34,7 @@ async fn an_import_reads_stray_quotes_in_a_tab_separated_file_as_text() {
     ] {
         let shop = Shop::sqlite();
         let said = shop.apply(unquoted(header, titles, "\t")).await;
-        said.is(0, "3 created, 0 reset, 0 unchanged")
-            .has_error("warning: line 2", "is read as text")
-            .has_messages(1);
+        said.is(0, "3 created, 0 reset, 0 unchanged").is_clean();
         assert_eq!(shop.levels().await, levels(&RIGHT), "{header}");
     }
 }
@@ -56,10 +54,6 @@ async fn the_quotes_flag_decides_how_a_quoted_cell_spanning_whole_rows_is_import
             .is_clean();
         assert_eq!(shop.levels().await, levels(&RIGHT));
     }
-    let file = unquoted("sku,qty,title", STRAY, ",");
-    let said = Shop::sqlite().import(file, &[]).await;
-    said.is(0, "line 2: create `A` in warehouse 0 with 5")
-        .has_error("warning: line 2", "may hold whole rows");
 }
 
 #[tokio::test]
@@ -93,8 +87,7 @@ async fn an_import_accepts_unescaped_quotes_if_the_number_of_cells_fits() {
     let said = shop
         .apply(format!("sku,title,qty\n{}", rows.collect::<String>()))
         .await;
-    said.is(0, "12 created, 0 reset, 0 unchanged")
-        .has_error("warning: line 2", "(6 rows: lines 2, 4, 6, 8, 10, 12)");
+    said.is(0, "12 created, 0 reset, 0 unchanged").is_clean();
     let levels = shop.levels().await;
     for row in 0..6 {
         assert_eq!(levels[&(format!("S{row}"), 0)], row);
@@ -119,12 +112,9 @@ async fn an_import_accepts_a_short_row_that_lacks_only_unused_columns() {
     let file = "sku,title,qty,price,note\nA,x,5\nB,x,7,1.50\nC,x,90,2.00,new\nD,x\n";
     let said = shop.apply_with(file, &["--skip-invalid"]).await;
     said.is(1, "3 created, 0 reset, 0 unchanged, 1 invalid")
-        .has_error("warning: line 2", "fewer cells than the header")
         .has_error("invalid: line 5", "ends before the column `qty`")
-        .has_messages(2);
+        .has_messages(1);
     assert_eq!(shop.levels().await, levels(&RIGHT));
-    let said = shop.import("sku,qty,committed\nE,5\n", &[]).await;
-    said.has_error("invalid: line 2", "ends before the column `committed`");
 }
 
 #[tokio::test]
@@ -146,8 +136,17 @@ async fn an_import_reads_random_files_written_by_the_csv_crate() {
             right.insert((sku, 0), units);
         }
         let shop = Shop::sqlite();
-        let said = shop.apply(file.into_inner().unwrap()).await;
-        said.is(0, "300 created, 0 reset, 0 unchanged");
+        let file = file.into_inner().unwrap();
+        let said = shop
+            .apply_with(&file, &["--accept=new-skus", "--skip-invalid"])
+            .await;
+        // By chance, the lines of a cell can look like rows.
+        let mut stored = shop.levels().await;
+        assert!(stored.len() >= 299, "{said:#?}");
+        stored.retain(|record, units| right.get(record) != Some(units));
+        assert_eq!(stored, BTreeMap::new());
+        let flags = ["--accept=new-skus", "--quotes=csv"];
+        shop.apply_with(file, &flags).await.is_clean();
         assert_eq!(shop.levels().await, right);
     }
 }

@@ -1,12 +1,10 @@
-//! A record is set from all of its rows, or skipped, or gets a warning.
+//! A record is set from all of its rows, or skipped.
 
 use crate::support::files::{Said, Shop, levels};
 
-const WITHOUT_LINE_3: &str = "`B` in warehouse 0 is set without line 3";
-
 /// Imports a file while `B` has 100 units. Checks that its row `A` is applied. Returns the output,
 /// and the stock of `B`.
-pub(super) async fn sum(file: &str, flags: &str) -> (Said, u64) {
+async fn sum(file: &str, flags: &str) -> (Said, u64) {
     let shop = Shop::sqlite();
     shop.apply("sku,variant_id,product_id,qty\nB,1,7,100\n")
         .await;
@@ -41,7 +39,10 @@ async fn a_record_with_an_invalid_row_is_skipped_as_a_whole() {
     ] {
         let (said, stock) = sum(file, &format!("--skip-invalid {flags}")).await;
         assert_eq!((said.status, stock), (Some(1), 100), "{file}: {said:#?}");
-        said.has_error("invalid: line 2", "the invalid line 3 may have more units");
+        said.has_error(
+            "invalid: line 2",
+            "the invalid line 3 may be about the same record",
+        );
     }
 }
 
@@ -62,74 +63,48 @@ async fn negative_rows_are_summed_before_the_sum_is_raised_to_zero() {
     for unreadable in ["-2.5", "-1.200"] {
         let file = format!("sku,qty\nB,5000\nB,{unreadable}\nA,1\n");
         let (said, stock) = sum(&file, "--negative zero --skip-invalid").await;
-        said.has_error("invalid: line 2", "the negative number in line 3");
+        said.has_error("invalid: line 3", "the negative number cannot be read");
         assert_eq!(stock, 100);
     }
 }
 
 #[tokio::test]
-async fn a_sum_that_leaves_out_a_row_without_a_quantity_gets_a_warning() {
+async fn a_record_is_skipped_if_a_row_of_its_sum_has_no_quantity() {
     for (file, flags) in [
         ("sku,qty\nB,60\nB,\nA,1\nBLANK,\n", ""),
-        ("sku,warehouse,qty\nB,0,60\nB,,\nA,0,1\n", ""),
+        ("sku,variant_id,qty\nB,,60\n,1,InStock\nA,,1\n", ""),
         ("sku,product_id,qty\nB,7,60\nB,7,\nA,,1\n", "--regroup"),
         (
             "sku,stock,available_stock,counted\nB,100,100,60\nB,100,100,\nA,1,1,\n",
             "",
         ),
     ] {
-        let (said, stock) = sum(file, flags).await;
-        said.has_error("warning: line 2", WITHOUT_LINE_3);
-        assert_eq!(
-            said.errors.matches("is set without").count(),
-            1,
-            "{said:#?}"
-        );
-        assert_eq!((said.status, stock), (Some(0), 60), "{file}: {said:#?}");
-    }
-}
-
-#[tokio::test]
-async fn every_record_that_is_set_from_only_one_of_its_rows_is_named() {
-    for (second, flag, advice) in [
-        ("", "--repeats=add", "enter its units"),
-        ("4O", "--skip-invalid", "use --repeats add"),
-    ] {
-        let rows = (0..25).map(|item| format!("S{item},60\nS{item},{second}\n"));
-        let file = format!("sku,qty\n{}", String::from_iter(rows));
-        let said = Shop::sqlite().import(file, &[flag]).await;
-        for item in 0..25 {
-            said.has_error(
-                "warning",
-                &format!("`S{item}` in warehouse 0 is set without"),
-            );
-        }
-        said.has_error("warning: line 2,", advice);
+        let (said, stock) = sum(file, &format!("--skip-invalid {flags}")).await;
+        said.has_error("invalid: line 3", "enter its units, or 0")
+            .has_messages(2);
+        assert_eq!((said.status, stock), (Some(1), 100), "{file}: {said:#?}");
     }
 }
 
 #[tokio::test]
 async fn a_row_at_an_unmapped_location_does_not_keep_its_sku_from_being_absent() {
     let file = "sku,warehouse,qty\nB,Depot,4\nA,0,1\n";
-    let (said, stock) = sum(file, "--skip-invalid --absent zero").await;
+    let (said, stock) = sum(file, "--skip-invalid --absent zero --accept absent").await;
     assert_eq!(stock, 0, "{said:#?}");
 }
 
 #[tokio::test]
-async fn a_row_without_a_sku_names_the_item_above_it() {
+async fn a_sum_skips_the_record_above_a_row_without_a_sku() {
     for (rows, flag) in [
         ("B,1,60\n,2,40\n,3,5", "--repeats=add"),
         ("B,1,60\n,2,\n,3,40", "--repeats=add"),
-        ("B,1,60\n,2,40", "--repeats=agree"),
         ("B,1,60\n,2,40", "--add=7"),
         ("B,1,30\nB,2,30\n,3,60", "--repeats=add"),
     ] {
         let file = format!("sku,shelf,qty\n{rows}\n");
-        let said = Shop::sqlite()
-            .apply_with(file, &["--skip-invalid", flag])
-            .await;
-        said.has_error("warning: line", "may belong to `B`")
-            .has_messages(2);
+        let shop = Shop::migrated().await;
+        let said = shop.stops_at(&file, &["--skip-invalid", flag]).await;
+        said.has_error("invalid: line 2", "may be about the same record");
     }
     let said = Shop::sqlite().import("sku,qty\nB,60\n,40\n", &[]).await;
     said.has_error("invalid: line 3", "fill in its SKU, even if the row above");

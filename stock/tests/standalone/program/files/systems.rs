@@ -37,6 +37,7 @@ async fn exports_of_other_shop_systems_are_imported_with_the_documented_flags() 
         ("Amazon", fixture!("amazon"), 0),
         ("Loyverse", fixture!("loyverse"), 0),
         ("Square", fixture!("square"), 0),
+        ("BigCommerce", fixture!("bigcommerce"), 0),
     ] {
         let shop = Shop::sqlite();
         shop.apply_with(file, &flags_of(system)).await.is_clean();
@@ -71,7 +72,7 @@ async fn a_shopify_import_with_committed_units_advises_the_available_column() {
     let offer = "--column 'quantity=Available (not editable)'";
     let said = shop.apply(&file).await;
     said.has_error("invalid: line 2, column `Committed", offer)
-        .has_error("warning: line 3, column `Unavailable", offer);
+        .has_error("invalid: line 3, column `Unavailable", offer);
     assert!(!said.errors.contains("backup"), "{said:#?}");
 
     shop.apply_with(&file, &AVAILABLE).await.is_clean();
@@ -81,11 +82,14 @@ async fn a_shopify_import_with_committed_units_advises_the_available_column() {
     assert_eq!(shop.levels().await, levels(&[("A", 6), ("B", 4)]));
 
     let said = shop.import(format!("{SHOPIFY}\nA,0,2,4,6,9\n"), &[]).await;
-    said.has_error("warning: line 2, column `Committed", "will be for sale");
+    said.has_error("invalid: line 2, column `Committed", offer);
+    // Without a count, the row leaves its record alone.
+    let said = shop.import(format!("{SHOPIFY}\nA,0,2,4,6,\n"), &[]).await;
+    assert_eq!(said.status, Some(0), "{said:#?}");
 }
 
 #[tokio::test]
-async fn an_import_of_available_units_warns_if_the_record_has_open_orders() {
+async fn an_import_of_available_units_is_silent_if_the_record_has_open_orders() {
     let shop = Shop::sqlite();
     shop.apply("sku,stock\nA,10\n").await;
     let inventory = shop.inventory().await;
@@ -93,17 +97,7 @@ async fn an_import_of_available_units_warns_if_the_record_has_open_orders() {
     inventory.close().await;
     let file = format!("{SHOPIFY}\nA,0,2,8,10,\n");
     let said = shop.import(file, &AVAILABLE).await;
-    said.has_error("warning: line 2", "of which orders hold 2");
-    let flags = ["--column=available=quantity"];
-    shop.apply_with("sku,quantity\nA,10\n", &flags)
-        .await
-        .is(0, "0 created, 0 reset, 1 unchanged")
-        .has_error("warning: line 2", "of which orders hold 2");
-    shop.apply_with("sku,quantity\nA,\nB,1\n", &flags)
-        .await
-        .is_clean();
-    let said = shop.import("sku,stock,unavailable\nA,10,1\n", &[]).await;
-    said.has_error("warning: line 2", "will be for sale");
+    said.is_clean();
 }
 
 #[tokio::test]
@@ -124,30 +118,18 @@ async fn an_import_keeps_the_stock_for_instock_and_zeroes_it_for_outofstock() {
 }
 
 #[tokio::test]
-async fn a_magento_import_warns_about_units_whose_status_keeps_them_off_sale() {
+async fn a_magento_row_whose_status_keeps_it_off_sale_has_no_units() {
     let file = |location, row| format!("{location},sku,status,quantity\nMain Street,B,{row}\n");
     let (shop, flags) = (Shop::sqlite(), flags_of("Magento"));
-    let said = shop.import(file("source_code", "0,7"), &flags).await;
-    said.has_error("warning: line 2, column `status`, value `0`", "be for sale")
-        .has_messages(1);
-    for (location, row) in [
-        ("source_code", "1,7"),
-        ("source_code", "0,0"),
-        ("location", "0,7"),
+    for (location, row, units) in [
+        ("source_code", "0,7", 0),
+        ("source_code", "1,7", 7),
+        ("location", "0,7", 7),
     ] {
-        shop.import(file(location, row), &flags).await.is_clean();
+        let said = shop.import(file(location, row), &flags).await;
+        said.is_clean().is(
+            0,
+            &format!("line 2: create `B` in warehouse 0 with {units}"),
+        );
     }
-
-    let products = |rows| format!("sku,qty,is_in_stock\nA,3,1\n{rows}\n");
-    shop.apply(products("B,7.0000,0\nC,2,0"))
-        .await
-        .is(0, "3 created, 0 reset, 0 unchanged")
-        .has_error(
-            "warning: line 3, column `is_in_stock`",
-            "a quantity of 0 (2 rows",
-        )
-        .has_messages(1);
-    assert_eq!(shop.levels().await, levels(&[("A", 3), ("B", 7), ("C", 2)]));
-    shop.apply(products("B,0,0\nC,0,0")).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("A", 3), ("B", 0), ("C", 0)]));
 }

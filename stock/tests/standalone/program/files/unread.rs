@@ -1,12 +1,12 @@
 //! What an import says about the columns that it does not read.
 
-use crate::support::files::{Shop, levels};
+use crate::support::files::{Shop, counted, levels};
 
 const DELIVERY: [&str; 2] = ["--add", "7"];
 
 #[tokio::test]
 async fn an_import_names_its_unread_columns_and_the_warehouse_that_it_assumes() {
-    let shop = Shop::sqlite();
+    let shop = Shop::migrated().await;
     for flags in [&[][..], &DELIVERY] {
         let said = shop.import("sku,quantity\nMUG,12\n", flags).await;
         said.is_clean().is(0, "warehouse: 0 for every row");
@@ -25,24 +25,22 @@ async fn an_import_names_its_unread_columns_and_the_warehouse_that_it_assumes() 
 }
 
 #[tokio::test]
-async fn a_long_list_of_unread_columns_is_shortened_but_keeps_those_with_warnings() {
+async fn a_long_list_of_unread_columns_is_shortened_but_keeps_those_with_quantities() {
     let others = String::from_iter((1..=3_000).map(|number| format!("\x1b[2J\u{202e}{number},")));
     let cells = ",".repeat(3_000);
-    let file = format!(
-        "SKU,Qty,{others}New count,Damaged,Site\nMUG,12,{cells},1,North\nTEE,5,{cells},0,South\n"
-    );
-    let said = Shop::sqlite().import(file, &DELIVERY).await;
+    let file = format!("SKU,Qty,{others}New count\nMUG,12,{cells}1\n");
+    let said = Shop::migrated().await.import(file, &DELIVERY).await;
     let list = said.out.lines().find(|line| line.starts_with("unread"));
     let list = list.unwrap();
-    let start = r"unread columns: `Site`, `Damaged`, `New count`, `\u{1b}[2J\u{202e}1`, ";
+    let start = r"unread columns: `New count`, `\u{1b}[2J\u{202e}1`, ";
     assert!(list.starts_with(start), "{list}");
-    assert!(list.ends_with("7` and 2993 more"), "{list}");
-    said.has_messages(2);
+    assert!(list.ends_with("9` and 2991 more"), "{list}");
+    said.is_clean();
     assert!(!(said.out + &said.errors).contains(['\x1b', '\u{202e}']));
 }
 
 #[tokio::test]
-async fn the_stock_of_another_place_is_listed_first_and_gets_no_warning() {
+async fn the_stock_of_another_place_is_listed_first_and_is_no_column_of_locations() {
     for (filler, cell, chosen, other) in [
         ("Note,", "x,", "Inventory Leeds", "Inventory York"),
         ("Note,", "x,", "Leeds", "York"),
@@ -52,7 +50,7 @@ async fn the_stock_of_another_place_is_listed_first_and_gets_no_warning() {
         let (headers, cells) = (filler.repeat(10), cell.repeat(10));
         let file = format!("SKU,{headers}{chosen},{other}\nMUG,{cells}4,1\nTEE,{cells}2,3\n");
         let flag = format!("--column=quantity={chosen}");
-        let said = Shop::sqlite().import(file, &[&flag]).await;
+        let said = Shop::migrated().await.import(file, &[&flag]).await;
         let start = format!("unread columns: `{other}`");
         assert!(said.is_clean().out.contains(&start), "{said:?}");
     }
@@ -60,17 +58,18 @@ async fn the_stock_of_another_place_is_listed_first_and_gets_no_warning() {
         ("Inventory", "--repeats=add"),
         ("Inventory Balance", "--repeats=add"),
         ("Inventory Received", "--add=7"),
+        ("Qty", "--column=available=Qty"),
     ] {
-        let file = format!("SKU,{quantity},Inventory Site\nMUG,4,1\nMUG,2,3\n");
+        let file = format!("SKU,{quantity},Site\nMUG,4,1\nMUG,2,3\n");
         let flags = [mode, &format!("--column=quantity={quantity}")];
-        let said = Shop::sqlite().import(file, &flags).await;
-        said.has_error("warning: ", "several locations");
+        let said = Shop::migrated().await.import(file, &flags).await;
+        said.has_error("stock: ", "several locations");
     }
 }
 
 #[tokio::test]
-async fn a_delivery_to_several_places_gets_a_warning_whatever_their_header() {
-    let shop = Shop::sqlite();
+async fn a_file_with_an_unread_column_of_several_places_is_rejected() {
+    let shop = Shop::migrated().await;
     let file = |header| format!("SKU,Qty,{header}\nMUG,12,North\nMUG,5,South\n");
     for header in [
         "Destination",
@@ -86,18 +85,12 @@ async fn a_delivery_to_several_places_gets_a_warning_whatever_their_header() {
         "Receiving Warehouse",
         "DestinationSite",
         "Stock site",
-        "Tax Warehouse",
-        "Reorder Location",
+        "Inventory Site",
+        "Location Name",
     ] {
         let said = shop.import(file(header), &DELIVERY).await;
-        let start = format!("warning: the column `{header}`");
-        said.has_error(&start, &format!("warehouse={header}"))
-            .has_error(&start, "--column warehouse=")
-            .has_error(&start, "first take its units back")
-            .is(
-                0,
-                "line 2: create `MUG` in warehouse 0 and add 17, from 0 to 17",
-            );
+        let start = format!("stock: file.csv: line 1: the column `{header}`");
+        said.has_error(&start, &format!("warehouse={header}"));
     }
     for header in [
         "Website",
@@ -119,30 +112,18 @@ async fn a_delivery_to_several_places_gets_a_warning_whatever_their_header() {
     let placeholder = "SKU,Qty,Store\nMUG,12,North\nMUG,5,-\n";
     shop.import(placeholder, &DELIVERY).await.is_clean();
     let wrapped = shop.import(file("\"Ship\nTo\""), &DELIVERY).await;
-    wrapped.has_error("warning: ", "--column 'warehouse=Ship To'");
-    let both = "SKU,Qty,Store,Warehouse Name\nMUG,12,North,A\nMUG,5,South,A\nMUG,1,South,B\n";
-    let said = shop.import(both, &DELIVERY).await;
-    said.has_error("stock: ", "the column `Warehouse Name`");
+    wrapped.has_error("stock: ", "--column 'warehouse=Ship To'");
 }
 
 #[tokio::test]
-async fn a_count_of_several_stores_names_their_column_before_it_offers_to_add_them_up() {
-    for (south, kind) in [(5, "invalid: line 2"), (12, "warning: line 3")] {
-        let file = format!("SKU,Qty,Store\nMUG,12,North\nMUG,{south},South\n");
-        let said = Shop::sqlite().import(file, &[]).await;
-        let message = said.errors.lines().find(|line| line.starts_with(kind));
-        let (first, _) = message.unwrap().split_once("--repeats add").unwrap();
-        assert!(first.contains("--column warehouse=Store"), "{said:?}");
-    }
-}
-
-#[tokio::test]
-async fn a_delivery_warns_about_rows_with_missing_or_damaged_units() {
-    let shop = Shop::sqlite();
+async fn a_delivery_doubts_rows_with_missing_or_damaged_units() {
+    let shop = Shop::migrated().await;
     let file = |header| format!("SKU,{header}\nMUG,12,7\nTEE,5,0\nCAP,3,\nPEN,0,4\nHAT,2,0 of 2\n");
     for header in [
         "Backorder",
         "Damaged",
+        "Unavailable",
+        "Committed",
         "Cancelled",
         "Qty Canceled",
         "Back Ordered",
@@ -150,14 +131,11 @@ async fn a_delivery_warns_about_rows_with_missing_or_damaged_units() {
         "qty_rejected",
     ] {
         let said = shop.import(file(format!("Qty,{header}")), &DELIVERY).await;
-        let start = format!("warning: line 2, column `{header}`, value `7`");
-        said.has_error(&start, "go on sale").has_messages(1);
+        let start = format!("invalid: line 2, column `{header}`, value `7`");
+        said.has_error(&start, "--accept held-back").has_messages(1);
         assert!(!said.errors.contains("rows"), "{said:?}");
-        shop.import(file(format!("Qty,{header}")), &[])
-            .await
-            .is_clean();
     }
-    for (quantity, other, warnings) in [
+    for (quantity, other, messages) in [
         ("Qty", "Backorders allowed?", 0),
         ("Qty", "Cancel date", 0),
         ("Received", "Backorder", 0),
@@ -168,20 +146,15 @@ async fn a_delivery_warns_about_rows_with_missing_or_damaged_units() {
         let said = shop
             .import(file(format!("{quantity},{other}")), &flags)
             .await;
-        said.has_messages(warnings);
+        said.has_messages(messages);
     }
     let marked = "SKU,Qty,Cancelled\nMUG,1,no\nTEE,1,Yes\n";
     let said = shop.import(marked, &DELIVERY).await;
-    said.has_error("warning: line 3", "go on sale");
-    let summed = "SKU,Quantity,Backorder\nMUG,1,0\nMUG,11,7\n";
-    let said = shop.apply_with(summed, &DELIVERY).await;
-    said.has_error("warning: line 3", "go on sale");
-    assert_eq!(said.status, Some(0));
-    assert_eq!(shop.levels().await, levels(&[("MUG", 12)]));
+    said.has_error("invalid: line 3", "--accept held-back");
 }
 
 #[tokio::test]
-async fn a_count_warns_once_about_an_unread_column_with_the_units_of_open_orders() {
+async fn a_count_doubts_a_column_with_the_units_of_open_orders() {
     let file = |header| format!("sku,qty,Free,{header}\nTEE,5,5,0\nMUG,10,6,4\nCAP,9,7,2.000\n");
     for header in [
         "Reserved Qty",
@@ -189,20 +162,17 @@ async fn a_count_warns_once_about_an_unread_column_with_the_units_of_open_orders
         "Allocated",
         "QtyCommitted",
         "quantitycommitted",
+        "RESERVEDSTOCK",
+        "Committed (not editable)",
     ] {
-        let shop = Shop::sqlite();
-        let start = format!("warning: line 3, column `{header}`, value `4`");
+        let shop = Shop::migrated().await;
+        let start = format!("invalid: line 3, column `{header}`, value `4`");
         shop.apply(file(header))
             .await
-            .is(0, "3 created, 0 reset, 0 unchanged")
-            .is(0, &format!("unread columns: `{header}`, `Free`"))
-            .has_error(&start, "--column available=HEADER")
+            .is(1, "unread columns: `Free`")
+            .has_error(&start, "--column available=qty")
             .has_error(&start, "(2 rows: lines 3, 4 `2.000`)")
             .has_messages(1);
-        assert_eq!(
-            shop.levels().await,
-            levels(&[("TEE", 5), ("MUG", 10), ("CAP", 9)])
-        );
         let flags = ["--column=available=Free"];
         shop.apply_with(file(header), &flags).await.is_clean();
         assert_eq!(
@@ -211,7 +181,7 @@ async fn a_count_warns_once_about_an_unread_column_with_the_units_of_open_orders
         );
     }
 
-    let shop = Shop::sqlite();
+    let shop = Shop::migrated().await;
     for header in [
         "Unreserved",
         "Not allocated",
@@ -220,8 +190,7 @@ async fn a_count_warns_once_about_an_unread_column_with_the_units_of_open_orders
     ] {
         shop.import(file(header), &[]).await.is_clean();
     }
-    shop.import(file("Allocated"), &DELIVERY).await.is_clean();
-    for row in ["10,10,0", "10,10,", "10,10,n/a", "0,0,4", "10,6,4"] {
+    for row in ["10,10,0", "10,10,", "10,10,n/a", "0,0,4"] {
         let file = format!("sku,On hand,Free,Allocated\nMUG,{row}\n");
         shop.import(file, &["--column=quantity=Free"])
             .await
@@ -233,21 +202,38 @@ async fn a_count_warns_once_about_an_unread_column_with_the_units_of_open_orders
     let inventory = shop.inventory().await;
     inventory.order("42").lock([("MUG", 4)]).await.unwrap();
     inventory.close().await;
-    for (allocated, warnings) in [(4, 0), (5, 1)] {
-        let file = format!("sku,qty,Allocated\nMUG,10,{allocated}\n");
-        shop.import(file, &[]).await.has_messages(warnings);
+    for (rows, flag, status) in [
+        ("MUG,10,4", "--repeats=add", 0),
+        ("MUG,10,5", "--repeats=add", 1),
+        ("MUG,5,3\nMUG,5,3", "--repeats=agree", 0),
+        ("MUG,5,3\nMUG,5,3", "--repeats=add", 1),
+    ] {
+        let said = shop
+            .import(format!("sku,qty,Allocated\n{rows}\n"), &[flag])
+            .await;
+        assert_eq!(said.status, Some(status), "{said:#?}");
     }
+
+    // The orders in an export may have ended since. A new shop would lack them.
+    let count = counted(&shop.export().await, &[("MUG", 9)]);
+    let inventory = shop.inventory().await;
+    inventory.order("42").cancel().await.unwrap();
+    inventory.close().await;
+    shop.apply(&count).await.is_clean();
+    let said = Shop::sqlite().import(count, &[]).await;
+    said.has_error("invalid: line 2, column `locked_stock`", "restore a backup");
 }
 
 #[tokio::test]
-async fn a_delivery_warns_if_its_quantity_is_guessed_from_the_header_of_a_stock_level() {
-    let shop = Shop::sqlite();
+async fn a_delivery_is_rejected_if_its_quantity_is_guessed_from_the_header_of_a_stock_level() {
+    let shop = Shop::migrated().await;
     for header in ["Stock", "On hand", "Variant Inventory Qty", "inventory"] {
         let file = format!("SKU,{header},Order Qty\nMUG,40,12\n");
-        shop.import(&file, &DELIVERY)
-            .await
-            .is(0, "unread columns: `Order Qty`")
-            .has_error(&format!("warning: `{header}`"), "stock level");
+        let said = shop.import(&file, &DELIVERY).await;
+        said.has_error(
+            &format!("stock: file.csv: line 1: `{header}`"),
+            "stock level",
+        );
         let flags = ["--add=7", &format!("--column=quantity={header}")];
         shop.import(&file, &flags).await.is_clean();
         shop.import(&file, &[]).await.is_clean();

@@ -1,0 +1,238 @@
+//! Why a row is not applied, although each of its cells can be read. Every check of the first pass
+//! raises its findings here, and only here does `--accept` set them aside.
+
+use std::collections::HashMap;
+
+use clap::ValueEnum as _;
+
+use super::batches::ResolvedRow;
+use crate::domain::sku::Sku;
+use crate::files::error::{RowProblem, Topic};
+use crate::files::quoting::quoted;
+use crate::files::read::columns::{ColumnRole, Columns};
+use crate::files::read::options::{Doubt, Options};
+use crate::files::read::rows::{Row, RowEntry};
+use crate::files::read::sku_cell::SKU_LIST_ERROR;
+
+const REPEATED_SKU_ADVICE: &str = "If these are different items, give each a SKU of its own. If \
+    they are one item in several places, use --repeats add to sum the quantities";
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Objection {
+    /// The quantity may include units that are not for sale.
+    HeldBack,
+    /// The row has a sign of totals, and the sum of other rows.
+    Subtotal,
+    /// The last row has a word for totals, but not the sum of the others.
+    WrongTotal,
+    /// The new SKU is a label such as `Total`.
+    ReservedLabel,
+    /// The new SKU resembles this stored one.
+    Lookalike(Sku),
+    SkuList,
+    /// With `--absent zero`, the row has no quantity, and its record has available units.
+    NotCounted,
+    /// The list has been applied before, and the row raises its record.
+    RepeatedList,
+    /// The delivery has booked the item in a warehouse that the file does not name.
+    BookedElsewhere,
+    /// The row in the `other` line has another value in the column with this role.
+    Contradiction {
+        other: u64,
+        role: ColumnRole,
+    },
+    /// The row in the `other` line has the same values, but differs in other cells.
+    Similar {
+        other: u64,
+    },
+    /// The row has no quantity, and its record's other rows are added up.
+    Gap,
+    /// The row has a negative number whose size is unknown.
+    Unsummable,
+    SumTooLarge,
+    /// The row in this `line` is invalid, and may be about the same record.
+    Incomplete {
+        line: u64,
+    },
+}
+
+/// The objections to a file and its rows, without those that the user has accepted.
+#[derive(Debug)]
+pub(super) struct Objections {
+    accepted: Vec<Doubt>,
+    /// The first objection to each row, by line number.
+    pub(super) to_rows: HashMap<u64, Objection>,
+    pub(super) to_file: Vec<String>,
+}
+
+impl Objections {
+    pub(super) fn new(options: &Options) -> Self {
+        Self {
+            accepted: options.accept.clone(),
+            to_rows: HashMap::new(),
+            to_file: Vec::new(),
+        }
+    }
+
+    pub(super) fn raise(&mut self, line: u64, objection: Objection) {
+        if objection
+            .doubt()
+            .is_none_or(|doubt| !self.accepted.contains(&doubt))
+        {
+            self.to_rows.entry(line).or_insert(objection);
+        }
+    }
+
+    pub(super) fn raise_for_file(&mut self, doubt: Doubt, cause: &str) {
+        if !self.accepted.contains(&doubt) {
+            self.to_file.push(with_flag(cause, doubt));
+        }
+    }
+
+    /// The rows that may be meant for a stored item under another SKU.
+    pub(super) fn lines_with_doubtful_sku(&self) -> impl Iterator<Item = u64> {
+        let rows = self.to_rows.iter();
+        rows.filter_map(|(line, it)| (it.doubt() == Some(Doubt::NewSkus)).then_some(*line))
+    }
+
+    /// Whether skipping rows would not help, because the whole file is in doubt.
+    pub(super) fn concern_whole_file(&self) -> bool {
+        !self.to_file.is_empty()
+            || self
+                .to_rows
+                .values()
+                .any(|it| *it == Objection::RepeatedList)
+    }
+}
+
+impl Objection {
+    /// The name under which the user can accept the row. Without one, the row must be corrected.
+    fn doubt(&self) -> Option<Doubt> {
+        match self {
+            Self::HeldBack => Some(Doubt::HeldBack),
+            Self::Subtotal | Self::WrongTotal => Some(Doubt::Totals),
+            Self::Lookalike(_) | Self::SkuList => Some(Doubt::NewSkus),
+            Self::NotCounted => Some(Doubt::Absent),
+            Self::RepeatedList | Self::BookedElsewhere => Some(Doubt::Again),
+            Self::ReservedLabel
+            | Self::Contradiction { .. }
+            | Self::Similar { .. }
+            | Self::Gap
+            | Self::Unsummable
+            | Self::SumTooLarge
+            | Self::Incomplete { .. } => None,
+        }
+    }
+
+    /// The message about a row. `None` if the row names no record, and so has a message already.
+    pub(super) fn problem(
+        &self,
+        entry: &RowEntry<ResolvedRow>,
+        columns: &Columns,
+    ) -> Option<RowProblem> {
+        let cause = self.cause(columns);
+        let cause = self
+            .doubt()
+            .map_or(cause.clone(), |doubt| with_flag(&cause, doubt));
+        let row = entry.valid_row().map(|resolved| &resolved.row);
+        let mut problem = match (self, row) {
+            (
+                Self::HeldBack,
+                Some(Row {
+                    held_back: Some(cell),
+                    ..
+                }),
+            ) => columns.cell_problem(entry.line, Some(cell.position), &cell.text, cause),
+            (Self::Contradiction { role, .. }, Some(row)) => {
+                row.problem_in_column(columns, *role, cause)
+            }
+            _ => entry.name.as_ref()?.problem(entry.line, columns, cause),
+        };
+        problem.topic = match self {
+            Self::Lookalike(_) => Some(Topic::Lookalike),
+            Self::Similar { .. } => Some(Topic::SimilarRow),
+            Self::Incomplete { .. } => Some(Topic::IncompleteRecord),
+            _ => None,
+        };
+        Some(problem)
+    }
+
+    fn cause(&self, columns: &Columns) -> String {
+        match self {
+            Self::HeldBack if columns.is_surely_export() => {
+                "these units from open orders would go on sale again. Ship or cancel the orders \
+                 first, or restore a backup instead"
+                    .into()
+            }
+            Self::HeldBack => format!(
+                "these units are not for sale, but the quantity may include them. {}. To keep \
+                 open orders, see \"Moving in with open orders\" in recipes.md",
+                columns.advice_for_available_units()
+            ),
+            Self::Subtotal => "the row looks like a totals row, whose units would count twice; \
+                delete all such rows"
+                .into(),
+            Self::WrongTotal => "the row looks like a totals row, but the rows above have another \
+                sum; check that none is missing, and delete this one"
+                .into(),
+            Self::ReservedLabel => "the row looks like a totals row, but is not the last one with \
+                the sum of all others; check that none is missing, and delete it. If its label is \
+                really a SKU, put an apostrophe before it"
+                .into(),
+            Self::Lookalike(stored) => format!(
+                "this new SKU differs from {} only in ways that a typo, a spreadsheet or the wrong \
+                 encoding could explain; if it is the same item, correct the SKU",
+                quoted(stored.as_str())
+            ),
+            Self::SkuList => SKU_LIST_ERROR.into(),
+            Self::NotCounted => "the row has no quantity, so --absent zero would leave the \
+                record's units on sale; enter its quantity, or delete the row if it is sold out"
+                .into(),
+            Self::RepeatedList => "this list is the same as the last one that was applied, so the \
+                row would bring back units that have left since; import a current list"
+                .into(),
+            Self::BookedElsewhere => "this delivery has already booked the item in a warehouse \
+                that the file does not name. If that was the wrong one, take the units back with a \
+                `remove` operation, and book them under a new id"
+                .into(),
+            Self::Contradiction { other, role } => contradiction(*other, *role, columns),
+            Self::Similar { other } => format!(
+                "line {other} has the same record and quantity, but differs in other cells. \
+                 {REPEATED_SKU_ADVICE}. If each row has the item's whole quantity, use --repeats \
+                 agree"
+            ),
+            Self::Gap => "the row has no quantity, but is part of its record's sum; enter its \
+                units, or 0"
+                .into(),
+            Self::Unsummable => "the negative number cannot be read as whole units; correct it, \
+                or name the file's decimal mark with --decimal"
+                .into(),
+            Self::SumTooLarge => "the sum of this record's rows is too large".into(),
+            Self::Incomplete { line } => format!(
+                "the invalid line {line} may be about the same record, so none of the record's \
+                 rows is applied"
+            ),
+        }
+    }
+}
+
+fn contradiction(other: u64, role: ColumnRole, columns: &Columns) -> String {
+    let (ids, what) = match role {
+        ColumnRole::VariantId => (role, "gives this SKU another variant"),
+        ColumnRole::Sku => (ColumnRole::VariantId, "gives this variant another SKU"),
+        ColumnRole::ProductId => (role, "gives this variant another product or SKU"),
+        _ => {
+            let what = "has the same record with different values";
+            return format!("line {other} {what}. {REPEATED_SKU_ADVICE}");
+        }
+    };
+    columns.with_supplier_id_advice(ids, format_args!("line {other} {what}"))
+}
+
+fn with_flag(cause: &str, doubt: Doubt) -> String {
+    let value = doubt.to_possible_value().unwrap_or_default();
+    format!(
+        "{cause}. If the file is right as it is, add --accept {}",
+        value.get_name()
+    )
+}

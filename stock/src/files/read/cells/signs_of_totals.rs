@@ -1,0 +1,35 @@
+//! Collects the signs that a row sums up others.
+
+use super::RowCells;
+use crate::files::read::columns::ColumnRole;
+use crate::files::read::totals::{Label, Mark, is_reserved_label, word_for_totals};
+
+impl RowCells<'_> {
+    /// A variant id shows that a row is an item, unless its label is one that an export would have
+    /// escaped.
+    pub(super) fn totals_label(&self) -> Option<Label> {
+        let [sku, id] =
+            [ColumnRole::Sku, ColumnRole::VariantId].map(|role| self.text(self.position(role)));
+        match (sku, id) {
+            ("", "") => {
+                let mut words = self.cells.iter().filter_map(|cell| word_for_totals(cell));
+                words.next().map(|_| Label::Alone)
+            }
+            (label, "") | ("", label) => Label::of_sku(label),
+            _ => is_reserved_label(sku).then_some(Label::Alone),
+        }
+    }
+
+    pub(super) fn subtotal_marks(&self) -> Vec<Mark> {
+        let has_default = self.file.warehouse_column_with_default().is_some();
+        if !self.file.options.sums_repeated_rows() && !has_default {
+            return Vec::new();
+        }
+        // A record may be named by its SKU in one row, and by its id in another.
+        let names = [ColumnRole::Sku, ColumnRole::VariantId].map(|role| self.position(role));
+        let others = (0..self.named_column_count()).filter(|at| !names.contains(&Some(*at)));
+        others
+            .flat_map(|at| Mark::of_cell(at, self.text(Some(at))))
+            .collect()
+    }
+}

@@ -15,24 +15,11 @@ pub(crate) enum FileError {
     NotCsv(&'static str),
     #[error("line {line}: the row is longer than {limit} bytes")]
     LongRow { line: u64, limit: usize },
-    #[error(
-        "line {line}: --warehouse maps names, but no warehouse column was found; use --column \
-         warehouse=HEADER, or --warehouse NUMBER for the whole file"
-    )]
-    NoWarehouseColumn { line: u64 },
-    #[error("line {line}: --regroup needs a product column; use --column product_id=HEADER")]
-    NoProductColumn { line: u64 },
     #[error("--column expected= is for a stock count, and cannot be used with --add")]
     ExpectedInDelivery,
-    #[error(
-        "line {line}: {} looks like a change, but the import would set the stock to it. To add \
-         these units, use --add ID, and take any negative ones out with a `remove` operation. If \
-         the numbers are stock levels, delete their plus signs",
-        quoted(value)
-    )]
-    PlusSign { line: u64, value: String },
+    /// The meaning of a column is unclear, as this line shows.
     #[error("line {line}: {cause}")]
-    Header { line: u64, cause: String },
+    Column { line: u64, cause: String },
 }
 
 /// A message about one row.

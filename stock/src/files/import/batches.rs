@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::damaged_skus::may_be_damaged_copy;
 use super::own_changes::OwnChanges;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
@@ -300,20 +299,15 @@ impl<'a> StoredBatchData<'a> {
                 .row
                 .problem_in_column(columns, ColumnRole::VariantId, cause));
         }
-        let (Some(sku), Some(other)) = (&resolved.new_sku, self.skus.get(&named)) else {
+        let (Some(_), Some(other)) = (&resolved.new_sku, self.skus.get(&named)) else {
             return Ok(());
         };
-        let stored = quoted(other.as_str());
-        let rename = "send POST /v1/skus/rename with `from` and `to`";
-        let cause = if may_be_damaged_copy(sku, other) {
-            format!(
-                "the wrong encoding or a spreadsheet may have changed this SKU, because variant \
-                 {named} has the SKU {stored}; correct it, and open exports as UTF-8 with SKUs as \
-                 text. If the item really has a new SKU, {rename}"
-            )
-        } else {
-            format!("variant {named} has the SKU {stored}; to rename it, {rename}")
-        };
+        let cause = format!(
+            "variant {named} has the SKU {}. If a spreadsheet or the wrong encoding has changed \
+             it, correct it, and open exports as UTF-8 with SKUs as text. If you want to rename \
+             it, send POST /v1/skus/rename with `from` and `to`",
+            quoted(other.as_str())
+        );
         let cause = match file.options.add {
             Some(_) => columns.with_supplier_id_advice(ColumnRole::VariantId, cause),
             None => format!("{cause}, or ignore this column with --column sku="),

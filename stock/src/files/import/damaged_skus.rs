@@ -3,7 +3,6 @@
 use encoding_rs::{Encoding, MACINTOSH, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252};
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::domain::sku::Sku;
 use crate::files::read::number::{MAX_SPREADSHEET_DIGITS, is_digits};
 use crate::files::read::sku_cell::INVISIBLE_CHARS;
 
@@ -31,16 +30,6 @@ const MONTH_PREFIXES: [&[&str]; 12] = [
     &["nov"],
     &["dec", "dez"],
 ];
-
-/// Whether `sku` could be `known` after a spreadsheet or the wrong encoding has changed it.
-pub(super) fn may_be_damaged_copy(sku: &Sku, known: &Sku) -> bool {
-    damaged_forms(known.as_str())
-        .into_iter()
-        .any(|form| match form {
-            SkuComparisonKey::Text(text) => text == normalized(sku.as_str()),
-            SkuComparisonKey::Date(date) => Some(date) == parse_date_key(sku.as_str()),
-        })
-}
 
 /// Two numbers from a date, such as day and month. They are sorted, because countries write them in
 /// different orders.

@@ -11,6 +11,11 @@ use super::source::RereadableFile;
 use super::table::TextRowReader;
 use crate::domain::operation::Id;
 use crate::files::error::FileError;
+use crate::files::quoting::quoted;
+
+const PLUS_SIGN_ERROR: &str = "looks like a change, but the import would set the stock to it. To \
+    add these units, use --add ID, and take any negative ones out with a `remove` operation. If \
+    the numbers are stock levels, delete their plus signs";
 
 /// How many rows are searched for the columns that hold numbers.
 const MAX_ROWS_SEARCHED_FOR_NUMBERS: usize = 100;
@@ -44,10 +49,13 @@ impl StockFile {
         header.check_is_not_data()?;
         let has_names = options.warehouse.iter().any(|named| !named.name.is_empty());
         if has_names && header.columns.position(ColumnRole::Warehouse).is_none() {
-            return Err(FileError::NoWarehouseColumn { line: header.line });
+            let cause = "--warehouse maps names, but no warehouse column was found; use --column \
+                warehouse=HEADER, or --warehouse NUMBER for the whole file";
+            return Err(header.error(cause.into()));
         }
         if options.regroup && header.columns.position(ColumnRole::ProductId).is_none() {
-            return Err(FileError::NoProductColumn { line: header.line });
+            let cause = "--regroup needs a product column; use --column product_id=HEADER";
+            return Err(header.error(cause.into()));
         }
         let mut file = Self {
             source,
@@ -143,8 +151,8 @@ impl StockFile {
             let quantity = columns.position(ColumnRole::Quantity);
             let quantity = quantity.map_or("", |position| row.cell(position));
             if self.options.add.is_none() && has_plus_sign(quantity) && is_number(quantity) {
-                let (line, value) = (row.line, quantity.to_owned());
-                return Err(FileError::PlusSign { line, value });
+                let (line, cause) = (row.line, format!("{} {PLUS_SIGN_ERROR}", quoted(quantity)));
+                return Err(FileError::Column { line, cause });
             }
             for position in columns.positions_in_use() {
                 if let Some(proven) = cells

@@ -53,7 +53,7 @@ impl Header {
 
     pub(super) fn error(&self, cause: String) -> FileError {
         let line = self.line;
-        FileError::Header { line, cause }
+        FileError::Column { line, cause }
     }
 
     /// Searches this range of lines for the header, trying each delimiter in turn.
@@ -135,7 +135,7 @@ impl RejectedHeader {
         } else {
             cause
         };
-        FileError::Header {
+        FileError::Column {
             line: self.line,
             cause: format!("{cause}. The line has {listed}"),
         }

@@ -94,7 +94,7 @@ async fn a_damaged_sku_next_to_its_variant_id_is_not_taken_for_a_new_name() {
         .await;
     for row in ["MÃœSLI-1,1", "M?SLI-1,1", "7,2", "01-Feb,3"] {
         let said = shop.apply(format!("sku,variant_id,qty\n{row},4\n")).await;
-        said.has_error("invalid: line 2", "`: the wrong encoding or a spreadsheet");
+        said.has_error("invalid: line 2", "a spreadsheet or the wrong encoding");
     }
 }
 

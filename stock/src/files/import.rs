@@ -208,6 +208,15 @@ impl<'a> Import<'a> {
             resolved.row.quantity = None;
             resolved.row.expected = None;
         }
+        if self.survey.list.would_bring_back_units(&resolved) {
+            let ResolvedRow { row, .. } = resolved;
+            let cause = "this list has been applied before, and units have left during the import";
+            return Ok(RowOutcome::Refused(row.name.problem(
+                row.line,
+                self.file.columns(),
+                cause,
+            )));
+        }
         plan::decide_row_outcome(self.inventory, self.file, resolved).await
     }
 }

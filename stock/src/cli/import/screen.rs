@@ -202,8 +202,8 @@ impl<'a> Screen<'a> {
             print_line(format_args!("{records}. --absent zero removes these units"));
         } else if let Some(line) = survey.line_blocking_removals {
             eprint_line(format_args!(
-                "refused: {records}. But line {line} names no record clearly and may be meant \
-                 for such a record, so --absent zero removes nothing"
+                "refused: {records}. But line {line} leaves open whether the list is complete, \
+                 so --absent zero removes nothing"
             ));
         }
     }

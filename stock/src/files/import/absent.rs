@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::batches::Listing;
 use super::objections::{Objection, Objections};
 use crate::domain::operation::{Id, StockKey};
-use crate::domain::plural::count_of;
 use crate::domain::record::StockRecord;
 use crate::domain::sku::WithSku;
 use crate::files::read::file::StockFile;
@@ -71,10 +70,9 @@ impl AbsentRecords {
                 may_be_about_any || named.contains(warehouse) || expected.contains(warehouse);
             let emptied = absent.get(warehouse).copied().unwrap_or(0);
             let sign = if 2 * emptied > stocked {
-                let stocked = count_of(stocked as u64, "record");
                 format!(
-                    "--absent zero would empty {emptied} of the {stocked} with available units in \
-                     warehouse {warehouse}"
+                    "--absent zero would empty most records with available units in warehouse \
+                     {warehouse} ({emptied} of {stocked})"
                 )
             } else if is_meant && !listing.warehouses.contains(warehouse) {
                 format!(

@@ -9,7 +9,7 @@ use super::batches::ResolvedRow;
 use super::objections::{Objection, Objections};
 use crate::domain::operation::{Id, MAX_INTEGER, StockKey};
 use crate::domain::sku::Sku;
-use crate::files::read::options::Options;
+use crate::files::read::options::{Doubt, Options};
 use crate::inventory::{Error, Inventory};
 
 /// The rows that set a stock without an expected one.
@@ -18,6 +18,8 @@ pub(super) struct RepeatedListCheck {
     list: List,
     /// For a record that may be raised, its first line and by how much.
     raises: HashMap<StockKey, (u64, i128)>,
+    /// Whether `--create-only` keeps a row from being applied.
+    is_partial: bool,
 }
 
 #[derive(Debug, Default)]
@@ -25,13 +27,15 @@ pub(super) struct List {
     /// The sum of the rows' hashes, so that neither their order nor any other column matters.
     digest: u64,
     warehouses: BTreeSet<Id>,
+    /// The warehouses whose last list this is, unless the user has accepted that.
+    repeated: BTreeSet<Id>,
 }
 
 impl RepeatedListCheck {
     pub(super) fn add(&mut self, resolved: &ResolvedRow, options: &Options) {
         let ResolvedRow { row, record, .. } = resolved;
         let units = row.signed.and_then(|signed| signed.quantity);
-        let sets_stock = options.add.is_none() && !options.create_only && row.expected.is_none();
+        let sets_stock = options.add.is_none() && row.expected.is_none();
         let Some(units) = units.filter(|_| sets_stock) else {
             return;
         };
@@ -45,7 +49,9 @@ impl RepeatedListCheck {
             return;
         };
         let (units, stock) = (i128::from(units), i128::from(record.levels.stock()));
-        if is_summed || units > stock {
+        if options.create_only {
+            self.is_partial |= units != stock;
+        } else if is_summed || units > stock {
             self.raises
                 .entry(record.key)
                 .or_insert((row.line, -stock))
@@ -53,25 +59,25 @@ impl RepeatedListCheck {
         }
     }
 
-    /// Must be the last check. A list is another one once the user has accepted rows that were
-    /// skipped before.
     pub(super) async fn into_list(
-        mut self,
+        self,
         inventory: &Inventory,
         to: &mut Objections,
     ) -> Result<List, Error> {
-        self.list.add(&to.to_rows.len().to_string());
-        self.raises.retain(|_, (_, surplus)| *surplus > 0);
-        if !self.raises.is_empty() {
+        let mut list = self.list;
+        if self.is_partial {
+            list.warehouses.clear();
+        }
+        if !list.warehouses.is_empty() && !to.is_accepted(Doubt::Again) {
             let store = inventory.instance().store();
-            let repeated = store.warehouses_with_last_list(self.list.digest).await?;
-            for (key, (line, _)) in self.raises {
-                if repeated.contains(&key.warehouse_id) {
-                    to.raise(line, Objection::RepeatedList);
-                }
+            list.repeated = store.warehouses_with_last_list(list.digest).await?;
+        }
+        for (key, (line, surplus)) in self.raises {
+            if surplus > 0 && list.repeated.contains(&key.warehouse_id) {
+                to.raise(line, Objection::RepeatedList);
             }
         }
-        Ok(self.list)
+        Ok(list)
     }
 }
 
@@ -86,10 +92,20 @@ impl List {
 
     /// Remembers this as the last list of its warehouses.
     pub(super) async fn note_as_applied(&self, inventory: &Inventory) -> Result<(), Error> {
-        if !self.warehouses.is_empty() {
-            let store = inventory.instance().store();
-            store.note_last_list(&self.warehouses, self.digest).await?;
-        }
-        Ok(())
+        let store = inventory.instance().store();
+        Ok(store.note_last_list(&self.warehouses, self.digest).await?)
+    }
+
+    /// Whether the list is repeated, and units of this row have left since the first pass.
+    pub(super) fn would_bring_back_units(
+        &self,
+        ResolvedRow { row, record, .. }: &ResolvedRow,
+    ) -> bool {
+        let stock = record.map(|record| record.levels.stock());
+        let is_raised = row
+            .quantity
+            .zip(stock)
+            .is_some_and(|(units, stock)| units.get() > stock);
+        is_raised && row.expected.is_none() && self.repeated.contains(&row.name.warehouse_id)
     }
 }

@@ -12,6 +12,7 @@ use crate::files::read::columns::ColumnRole;
 use crate::files::read::file::StockFile;
 use crate::files::read::reader::RowReader;
 use crate::files::read::rows::{QuantityCell, RecordName, Row, RowEntry};
+use crate::files::read::totals::Label;
 use crate::inventory::{Error, Inventory, MAX_NEW_RECORDS};
 use crate::store::DatabaseUrl;
 
@@ -237,7 +238,8 @@ impl<'a> StoredBatchData<'a> {
             return;
         };
         let has_record = || self.keys(name).any(|key| self.records.contains_key(&key));
-        if entry.quantity_cell == QuantityCell::Number || has_record() {
+        let has_quantity = entry.quantity_cell == QuantityCell::Number;
+        if (has_quantity && entry.label != Some(Label::Alone)) || has_record() {
             listing.warehouses.insert(name.warehouse_id);
         }
         for key in self.keys(name) {

@@ -60,6 +60,12 @@ pub(super) fn damaged_forms(known: &str) -> Vec<SkuComparisonKey> {
         let digits = text.len();
         texts.push(format!("{:0<digits$}", &text[..MAX_SPREADSHEET_DIGITS]));
     }
+    // Add `4006380000000` for a barcode that was saved as `4.00638E+12`, and then as a number.
+    if let Ok(number @ 1e11..) = text.parse::<f64>()
+        && let Ok(rounded) = format!("{number:.5e}").parse::<f64>()
+    {
+        texts.push(rounded.to_string());
+    }
     // Saving a file in an encoding that lacks a character replaces the character with a
     // placeholder. Add these spellings of the SKU too, such as `K?SE` for `KÄSE`.
     if !known.is_ascii() {

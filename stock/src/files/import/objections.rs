@@ -17,6 +17,9 @@ use crate::files::read::sku_cell::SKU_LIST_ERROR;
 const REPEATED_SKU_ADVICE: &str = "If these are different items, give each a SKU of its own. If \
     they are one item in several places, use --repeats add to sum the quantities";
 
+const WRONG_TOTAL_ERROR: &str = "the row looks like a totals row, but does not end the file with \
+    the sum of all others. Add any missing rows, and delete all that sum up others";
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Objection {
     /// The quantity may include units that are not for sale.
@@ -74,17 +77,18 @@ impl Objections {
         }
     }
 
+    pub(super) fn is_accepted(&self, doubt: Doubt) -> bool {
+        self.accepted.contains(&doubt)
+    }
+
     pub(super) fn raise(&mut self, line: u64, objection: Objection) {
-        if objection
-            .doubt()
-            .is_none_or(|doubt| !self.accepted.contains(&doubt))
-        {
+        if !objection.doubt().is_some_and(|it| self.is_accepted(it)) {
             self.to_rows.entry(line).or_insert(objection);
         }
     }
 
     pub(super) fn raise_for_file(&mut self, doubt: Doubt, cause: &str) {
-        if !self.accepted.contains(&doubt) {
+        if !self.is_accepted(doubt) {
             self.to_file.push(with_flag(cause, doubt));
         }
     }
@@ -165,20 +169,16 @@ impl Objection {
                     .into()
             }
             Self::HeldBack => format!(
-                "these units are not for sale, but the quantity may include them. {}. To keep \
-                 open orders, see \"Moving in with open orders\" in recipes.md",
+                "these units cannot be sold, but the quantity may include them. {}",
                 columns.advice_for_available_units()
             ),
-            Self::Subtotal => "the row looks like a totals row, whose units would count twice; \
-                delete all such rows"
+            Self::Subtotal => "the row has a word for totals or an empty cell, and the sum of \
+                other rows. If it is a totals row, delete all such rows, or their units count twice"
                 .into(),
-            Self::WrongTotal => "the row looks like a totals row, but the rows above have another \
-                sum; check that none is missing, and delete this one"
-                .into(),
-            Self::ReservedLabel => "the row looks like a totals row, but is not the last one with \
-                the sum of all others; check that none is missing, and delete it. If its label is \
-                really a SKU, put an apostrophe before it"
-                .into(),
+            Self::WrongTotal => WRONG_TOTAL_ERROR.into(),
+            Self::ReservedLabel => {
+                format!("{WRONG_TOTAL_ERROR}. If its label is a SKU, put an apostrophe before it")
+            }
             Self::Lookalike(stored) => format!(
                 "this new SKU differs from {} only in ways that a typo, a spreadsheet or the wrong \
                  encoding could explain; if it is the same item, correct the SKU",
@@ -189,7 +189,7 @@ impl Objection {
                 record's units on sale; enter its quantity, or delete the row if it is sold out"
                 .into(),
             Self::RepeatedList => "this list is the same as the last one that was applied, so the \
-                row would bring back units that have left since; import a current list"
+                row may bring back units that have left since; import a current list"
                 .into(),
             Self::BookedElsewhere => "this delivery has already booked the item in a warehouse \
                 that the file does not name. If that was the wrong one, take the units back with a \

@@ -215,7 +215,8 @@ async fn find_refusal(
         {
             return Ok(None);
         }
-        let cause = format!("{name} now has a stock of {stock}: count it again");
+        let cause =
+            format!("{name} now has a stock of {stock}: enter that here, and count it again");
         return Ok(Some(row.problem_in_column(
             columns,
             ColumnRole::Expected,

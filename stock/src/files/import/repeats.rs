@@ -8,7 +8,7 @@ use std::ops::Add;
 use super::batches::{ResolvedRow, RowTarget};
 use super::claims::{LineClaim, LineClaims};
 use super::objections::{Objection, Objections};
-use super::totals::{Shelf, check_shelves};
+use super::totals::{Part, check_parts};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
 use crate::files::read::columns::{ColumnRole, Columns};
@@ -33,14 +33,6 @@ pub(super) struct Repeats {
     pub(super) products: HashMap<u64, Id>,
 }
 
-/// What one row contributes to a sum.
-#[derive(Debug, Clone, Default)]
-struct Part {
-    /// `None` if a negative number cannot be read exactly.
-    units: Option<SignedUnits>,
-    marks: Vec<Mark>,
-}
-
 impl Repeats {
     /// Lets the first of a record's rows represent the sum of all.
     fn add_up(&mut self, rows: &[LineClaim<Part>], columns: &Columns, to: &mut Objections) {
@@ -56,7 +48,7 @@ impl Repeats {
         self.relations.extend(repeated);
         self.relations.insert(first.line, RowRelation::Total(total));
         raise_contradictions(&parts, ColumnRole::ProductId, to);
-        check_shelves(&shelves(&parts), to);
+        check_parts(&parts, to);
         for row in rows {
             let Some(SignedUnits { quantity, expected }) = row.detail.units else {
                 to.raise(row.line, Objection::Unsummable);
@@ -103,18 +95,6 @@ impl Repeats {
         self.products
             .extend(others.iter().map(|row| (row.line, product_id)));
     }
-}
-
-fn shelves(parts: &[LineClaim<Part>]) -> Vec<Shelf<'_>> {
-    let shelves = parts.iter().map(|part| {
-        let units = part.detail.units.unwrap_or_default();
-        Shelf {
-            line: part.line,
-            units: units.quantity.or(units.expected).map_or(0, i128::from),
-            marks: &part.detail.marks,
-        }
-    });
-    shelves.collect()
 }
 
 /// The summed units of a record's rows.
@@ -263,7 +243,7 @@ impl RepeatFinder {
         }
         // Two warehouses often have the same number of units, so a sum needs two other rows.
         for rows in self.variants.groups().filter(|rows| rows.len() > 2) {
-            check_shelves(&shelves(rows), to);
+            check_parts(rows, to);
         }
         for rows in self.records.groups() {
             repeats.keep_first(rows, to);

@@ -43,7 +43,7 @@ pub(crate) struct FirstPassFindings {
     pub(super) list: List,
     pub(crate) absent: AbsentRecords,
     /// The first line that keeps `--absent zero` from removing units, because it may be meant for
-    /// one of the absent records.
+    /// one of the absent records, or shows that rows are missing.
     pub(crate) line_blocking_removals: Option<u64>,
     /// The warehouses that have records.
     pub(crate) stored_warehouses: BTreeSet<Id>,
@@ -54,7 +54,7 @@ pub(crate) struct FirstPassFindings {
 #[derive(Default)]
 struct RowChecks {
     held_back: HeldBackCheck,
-    totals: TotalsCheck,
+    totals: [TotalsCheck; 2],
     new_skus: NewSkus,
     again: RepeatedListCheck,
     repeats: RepeatFinder,
@@ -63,7 +63,9 @@ struct RowChecks {
 
 impl RowChecks {
     fn add(&mut self, entry: &RowEntry<ResolvedRow>, file: &StockFile, to: &mut Objections) {
-        self.totals.add(entry, to);
+        for (column, number) in self.totals.iter_mut().zip(entry.numbers) {
+            column.add(entry, number, to);
+        }
         self.invalid.check_row_above(entry, file, to);
         if let Some(resolved) = entry.valid_row() {
             self.held_back.add(resolved, file, to);
@@ -110,11 +112,16 @@ impl FirstPassFindings {
         booked.check_other_warehouses(&seen.warehouses, &mut objections);
         let (stored_warehouses, absent) =
             compare_with_stock(inventory, &mut listing, checks.new_skus, &mut objections).await?;
-        let closing_total = checks.totals.into_closing_total(&mut objections);
+        let total = TotalsCheck::closing_total(&checks.totals, &mut objections);
+        let closing_total = total.and_then(|(line, has_sum)| has_sum.then_some(line));
         let mut line_blocking_removals = None;
         if options.absent == Absent::Zero {
             absent.check(file, &listing, &seen.warehouses, &mut objections);
-            let unclear = objections.lines_with_doubtful_sku().chain(seen.unreadable);
+            let wrong_total = total
+                .map(|(line, _)| line)
+                .filter(|line| objections.to_rows.contains_key(line));
+            let unclear = objections.lines_with_doubtful_sku();
+            let unclear = unclear.chain(seen.unreadable).chain(wrong_total);
             line_blocking_removals = unclear.min().filter(|_| !absent.keys.is_empty());
         }
         checks.repeats.extend_to_whole_records(&mut objections);

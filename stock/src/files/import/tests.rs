@@ -88,6 +88,12 @@ fn surplus(these: &HashMap<String, u128>, others: &HashMap<String, u128>) -> u12
     these.iter().map(of_record).sum()
 }
 
+fn open(text: &str, flags: &str) -> StockFile {
+    let source = RereadableFile::copy_to_temp_file(text.as_bytes(), encoding_rs::UTF_8).unwrap();
+    let options = Flags::parse_from(["import"].into_iter().chain(flags.split(' '))).options;
+    StockFile::new(source, &options).unwrap()
+}
+
 /// Applies the valid rows in batches of this size. Checks that each row gets the verdict of the dry
 /// run, and that both runs have the control total that the exports show. Returns all messages.
 async fn apply_like_dry_run(
@@ -96,9 +102,7 @@ async fn apply_like_dry_run(
     flags: &str,
     batch_size: usize,
 ) -> Vec<RowProblem> {
-    let source = RereadableFile::copy_to_temp_file(text.as_bytes(), encoding_rs::UTF_8).unwrap();
-    let options = Flags::parse_from(["import"].into_iter().chain(flags.split(' '))).options;
-    let file = StockFile::new(source, &options).unwrap();
+    let file = open(text, flags);
     let survey = FirstPassFindings::run(inventory, &file, 1, || ())
         .await
         .unwrap();
@@ -221,4 +225,22 @@ async fn a_row_keeps_its_verdict_after_an_earlier_batch_has_changed_its_item() {
         let text = format!("sku,variant_id,warehouse,product_id,qty\n{rows}\n");
         apply_like_dry_run(&inventory, &text, "--regroup", 1).await;
     }
+}
+
+#[tokio::test]
+async fn a_repeated_list_does_not_bring_back_units_that_leave_after_its_first_pass() {
+    let folder = tempfile::tempdir().unwrap();
+    let inventory = inventory_with_open_order(&folder).await;
+    let file = open("sku,qty\nS0,100\n", "--repeats=agree");
+    for _ in 0..2 {
+        let survey = FirstPassFindings::run(&inventory, &file, 1, || ())
+            .await
+            .unwrap();
+        let mut import = Import::new(&inventory, &file, &survey).unwrap();
+        inventory.remove("S0", 1).await.unwrap();
+        let mut report = import.plan_next_batch().await.unwrap().unwrap();
+        import.apply(&mut report).await.unwrap();
+        import.finish().await.unwrap();
+    }
+    assert_eq!(exported_stocks(&inventory).await["0,0"], 99);
 }

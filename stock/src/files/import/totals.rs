@@ -5,45 +5,66 @@
 use std::collections::{HashMap, HashSet};
 
 use super::batches::ResolvedRow;
+use super::claims::LineClaim;
 use super::objections::{Objection, Objections};
 use crate::domain::sku::Sku;
-use crate::files::read::rows::RowEntry;
+use crate::files::read::rows::{RowEntry, SignedUnits};
 use crate::files::read::totals::{Label, Mark, is_reserved_label};
 
-/// One of the rows of a record or an item.
-pub(super) struct Shelf<'a> {
-    pub(super) line: u64,
-    pub(super) units: i128,
-    pub(super) marks: &'a [Mark],
+/// What one row contributes to a sum.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Part {
+    /// `None` if a negative number cannot be read exactly.
+    pub(super) units: Option<SignedUnits>,
+    pub(super) marks: Vec<Mark>,
 }
 
-/// Objects to the rows that share a mark and repeat the sum of the others, wherever they stand.
-/// Each level of a pivot table has its own marks, and repeats that sum once.
-pub(super) fn check_shelves(shelves: &[Shelf<'_>], to: &mut Objections) {
-    let mut by_mark = HashMap::<_, Vec<_>>::new();
-    for shelf in shelves {
-        for mark in shelf.marks {
-            by_mark.entry(mark).or_default().push(shelf);
+fn units_of(row: &LineClaim<Part>) -> i64 {
+    let units = row.detail.units.unwrap_or_default();
+    units.quantity.or(units.expected).unwrap_or(0)
+}
+
+/// Objects to the subtotals among the rows of a record or a variant.
+pub(super) fn check_parts(rows: &[LineClaim<Part>], to: &mut Objections) {
+    let mut by_mark = HashMap::<_, (RunningTotal, Vec<_>)>::new();
+    let (mut all, mut above) = (RunningTotal::default(), RunningTotal::default());
+    let mut marks_above = HashSet::<&Mark>::new();
+    for row in rows {
+        let (marks, units) = (&row.detail.marks, units_of(row));
+        // A row may sum up only those since the last subtotal.
+        if above.rows > 1 && above.is(units) && !marks.iter().all(|it| marks_above.contains(it)) {
+            to.raise(row.line, Objection::Subtotal);
+            (above, marks_above) = Default::default();
+        } else {
+            above.add(units);
+            marks_above.extend(marks);
+        }
+        all.add(units);
+        for mark in marks {
+            let (together, marked) = by_mark.entry(mark).or_default();
+            together.add(units);
+            marked.push(row);
         }
     }
-    let all: i128 = shelves.iter().map(|shelf| shelf.units).sum();
-    for marked in by_mark.into_values() {
-        let together: i128 = marked.iter().map(|shelf| shelf.units).sum();
-        let (rest, other_rows) = (all - together, shelves.len() - marked.len());
-        let kinds: HashSet<_> = marked.iter().map(|shelf| shelf.marks).collect();
-        // Each subtotal needs a row of its own to sum up.
-        let adds_up = |levels: usize| {
-            together == levels as i128 * rest && marked.len() <= levels * other_rows
+    // Wherever they stand, the rows of one level of a pivot table have the same marks, and repeat
+    // the sum of the others once. Each of them needs a row of its own to sum up.
+    for (together, marked) in by_mark.into_values() {
+        let rest = all.units - together.units;
+        let Some(0) = together.units.checked_rem(rest) else {
+            continue;
         };
-        if rest != 0 && (1..=kinds.len()).any(adds_up) {
-            for shelf in marked {
-                to.raise(shelf.line, Objection::Subtotal);
+        let levels = usize::try_from(together.units / rest).unwrap_or(0);
+        let kinds: HashSet<_> = marked.iter().map(|row| &row.detail.marks).collect();
+        if levels <= kinds.len() && together.rows <= levels * (all.rows - together.rows) {
+            for row in marked {
+                to.raise(row.line, Objection::Subtotal);
             }
         }
     }
 }
 
-/// Compares the rows that have a label instead of a stored SKU with the rows around them.
+/// Compares the rows that have a label instead of a stored SKU with the rows around them, in one
+/// column.
 #[derive(Debug, Default)]
 pub(super) struct TotalsCheck {
     /// All rows but the totals rows.
@@ -55,6 +76,8 @@ pub(super) struct TotalsCheck {
     item_sku: Option<Sku>,
     /// The line, SKU and number of the last labelled row, which may stand above its item's rows.
     heading: Option<(u64, Sku, i64)>,
+    /// The line and number of the first row if it has a label, and so may be the total.
+    first: Option<(u64, i64)>,
     /// The line of the last row with a number if it has only a label, and whether it has the sum.
     last: Option<(u64, bool)>,
 }
@@ -62,11 +85,16 @@ pub(super) struct TotalsCheck {
 #[derive(Debug, Clone, Copy, Default)]
 struct RunningTotal {
     units: i128,
-    rows: u64,
+    rows: usize,
 }
 
 impl TotalsCheck {
-    pub(super) fn add(&mut self, entry: &RowEntry<ResolvedRow>, to: &mut Objections) {
+    pub(super) fn add(
+        &mut self,
+        entry: &RowEntry<ResolvedRow>,
+        number: Option<i64>,
+        to: &mut Objections,
+    ) {
         let new_sku = entry
             .valid_row()
             .and_then(|resolved| resolved.new_sku.as_ref());
@@ -76,16 +104,14 @@ impl TotalsCheck {
         if label.is_some() && new_sku.is_some_and(|sku| is_reserved_label(sku.as_str())) {
             to.raise(entry.line, Objection::ReservedLabel);
         }
-        let Some(number) = entry.number else {
+        let Some(number) = number else {
             return;
         };
         let has_sum = self.all.rows > 0 && self.all.units == number.into();
         self.last = (label == Some(Label::Alone)).then_some((entry.line, has_sum));
         let sku = entry.name.as_ref().and_then(|name| name.sku.as_ref());
-        let is_sum = |total: RunningTotal| total.rows > 1 && total.is(number);
-        if label.is_some()
-            && (is_sum(self.all) || is_sum(self.group) || self.sums_item(sku, number))
-        {
+        let is_sum = self.all.rows > 1 && (self.all.is(number) || self.group.is(number));
+        if label.is_some() && (is_sum || self.sums_item(sku, number)) {
             to.raise(entry.line, Objection::Subtotal);
             self.group = RunningTotal::default();
             return;
@@ -95,11 +121,13 @@ impl TotalsCheck {
             (self.item_sku, self.item) = (sku.cloned(), RunningTotal::default());
         }
         for total in [&mut self.all, &mut self.group, &mut self.item] {
-            total.units += i128::from(number);
-            total.rows += 1;
+            total.add(number);
         }
         if let (Some(_), Some(sku)) = (label, new_sku) {
             self.heading = Some((entry.line, sku.clone(), number));
+            self.first = self
+                .first
+                .or((self.all.rows == 1).then_some((entry.line, number)));
         } else if let Some((line, sku, number)) = &self.heading
             && self.sums_item(Some(sku), *number)
         {
@@ -107,15 +135,24 @@ impl TotalsCheck {
         }
     }
 
-    /// Returns the line of the last row if it is the total of the file, which is skipped.
-    pub(super) fn into_closing_total(self, to: &mut Objections) -> Option<u64> {
-        let (line, has_sum) = self.last?;
+    /// Returns the line of the total below all other rows, if there is one, and whether it has the
+    /// sum in all these columns. If so, it is skipped.
+    pub(super) fn closing_total(columns: &[Self], to: &mut Objections) -> Option<(u64, bool)> {
+        for Self { first, all, .. } in columns {
+            if let Some((line, number)) = first.filter(|_| all.rows > 2)
+                && all.is(number.saturating_mul(2))
+            {
+                to.raise(line, Objection::Subtotal);
+            }
+        }
+        let lasts = columns.iter().filter_map(|column| column.last);
+        let (line, has_sum) = lasts.min_by_key(|(_, has_sum)| *has_sum)?;
         if has_sum {
             to.to_rows.remove(&line);
         } else {
             to.raise(line, Objection::WrongTotal);
         }
-        has_sum.then_some(line)
+        Some((line, has_sum))
     }
 
     /// Whether a label such as `MUG Total` has the SKU and the sum of the current item.
@@ -129,6 +166,11 @@ impl TotalsCheck {
 }
 
 impl RunningTotal {
+    fn add(&mut self, number: i64) {
+        self.units += i128::from(number);
+        self.rows += 1;
+    }
+
     fn is(self, number: i64) -> bool {
         number != 0 && self.units == number.into()
     }

@@ -18,7 +18,7 @@ use super::number::{
 use super::options::Negative;
 use super::rows::{QuantityCell, RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
-use super::source::ENCODING_ADVICE;
+use super::source::{ENCODING_ADVICE, is_illegible};
 use super::table::{QuoteIssue, TextRow};
 use super::totals::{Label, word_for_totals};
 use crate::domain::operation::{Id, Quantity};
@@ -85,28 +85,36 @@ impl<'a> RowCells<'a> {
                 .and_then(|()| self.parse_record_name())
                 .ok()
         };
-        let is_unattributed = name.is_none() && self.file.options.sums_repeated_rows();
+        let is_unattributed = name.is_none();
+        // A location without a number is another warehouse, unless it is a shelf in a sum.
+        let is_elsewhere =
+            self.unnumbered_warehouse().is_some() && !self.file.options.sums_repeated_rows();
+        // Rows with an illegible cell may differ in it.
+        let illegible = self.cells.iter().any(|cell| is_illegible(cell));
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
         RowEntry {
             line: self.line,
             content,
             name,
-            guesses: if is_unattributed {
+            guesses: if is_unattributed && !is_elsewhere {
                 self.guess_record_names()
             } else {
                 Vec::new()
             },
             quantity_cell: self.quantity_cell(),
-            number: self.signed_number_at(self.position(ColumnRole::Quantity)),
+            numbers: self.unit_positions().map(|at| self.signed_number_at(at)),
             label: self.totals_label(),
             lacks_sku_and_id: !self.has_sku_or_variant_id(),
-            cells_hash: hasher.hash_one(&self.cells),
+            cells_hash: hasher.hash_one((&self.cells, illegible.then_some(self.line))),
         }
     }
 
+    fn unit_positions(&self) -> [Option<usize>; 2] {
+        [ColumnRole::Quantity, ColumnRole::Expected].map(|role| self.position(role))
+    }
+
     fn quantity_cell(&self) -> QuantityCell {
-        let positions =
-            [ColumnRole::Quantity, ColumnRole::Expected].map(|role| self.position(role));
+        let positions = self.unit_positions();
         let has_number = |at: &_| matches!(self.parse_quantity_at(*at), Ok(Some(_)));
         let is_untracked =
             |at: &_| self.is_untracked(*at) || is_one_of(self.text(*at), &[NOT_STOCKED]);
@@ -296,7 +304,7 @@ impl<'a> RowCells<'a> {
         let is_summed = self.file.options.sums_repeated_rows();
         let number = match self.parse_number_at(position) {
             _ if self.is_untracked(position) => return Ok(None),
-            Ok(_) if position == self.position(ColumnRole::Quantity) && self.is_off_sale() => 0,
+            Ok(_) if position == self.columns.stock_of_other_system() && self.is_off_sale() => 0,
             Ok(number) => number,
             Err(_) if is_one_of(text, &NO_QUANTITY_WORDS) => return Ok(None),
             Err(_) if is_one_of(text, &SOLD_OUT_WORDS) => 0,

@@ -147,13 +147,19 @@ impl Columns {
         self.accepts_cell_count(cells) && (cells..self.headers.len()).all(may_lack)
     }
 
+    /// The position of the stock that the other system has written, unlike a count beside it.
+    pub(super) fn stock_of_other_system(&self) -> Option<usize> {
+        self.position(ColumnRole::Expected)
+            .or(self.position(ColumnRole::Quantity))
+    }
+
     /// Whether the file comes from `stock export`.
     pub(crate) fn is_export(&self) -> bool {
         self.has_any_header(EXPORT_HEADERS)
     }
 
     /// Whether the quantity leaves out the units of open orders.
-    fn quantity_is_available_units(&self) -> bool {
+    pub(super) fn quantity_is_available_units(&self) -> bool {
         self.is_named_available || self.quantity_is_one_of(AVAILABLE_HEADERS)
     }
 

@@ -6,7 +6,7 @@ use super::cells::RowCells;
 use super::file::StockFile;
 use super::rows::{Row, RowEntry};
 use super::table::TextRowReader;
-use super::totals::word_for_totals;
+use super::totals::{Label, word_for_totals};
 use crate::domain::operation::Id;
 use crate::files::error::FileError;
 
@@ -70,7 +70,8 @@ impl<'a> RowReader<'a> {
 impl ReadSummary {
     fn note_row(&mut self, cells: &RowCells<'_>, entry: &RowEntry<Row>) {
         if let Some(name) = &entry.name {
-            self.warehouses.insert(name.warehouse_id);
+            let is_item = entry.label != Some(Label::Alone);
+            self.warehouses.extend(is_item.then_some(name.warehouse_id));
         } else if let Some(warehouse) = cells.unnumbered_warehouse() {
             let name = warehouse.to_lowercase();
             let is_same = |known: &String| known.to_lowercase() == name;

@@ -18,12 +18,11 @@ pub(crate) struct RowEntry<T> {
     pub(crate) content: Result<Option<T>, RowProblem>,
     /// The record that the row refers to, even if the row is invalid or has no quantity.
     pub(crate) name: Option<RecordName>,
-    /// For a row without a `name`, if rows are added up: the variants that it may name, in any
-    /// warehouse.
+    /// For a row without a `name`: the variants that it may name, in any warehouse.
     pub(crate) guesses: Vec<RecordName>,
     pub(crate) quantity_cell: QuantityCell,
-    /// The number in the quantity column, as a spreadsheet would sum it.
-    pub(crate) number: Option<i64>,
+    /// The quantity and the expected stock, as a spreadsheet would sum them.
+    pub(crate) numbers: [Option<i64>; 2],
     pub(crate) label: Option<Label>,
     pub(crate) lacks_sku_and_id: bool,
     pub(crate) cells_hash: u64,
@@ -62,7 +61,7 @@ impl<T> RowEntry<T> {
             name: self.name,
             guesses: self.guesses,
             quantity_cell: self.quantity_cell,
-            number: self.number,
+            numbers: self.numbers,
             label: self.label,
             lacks_sku_and_id: self.lacks_sku_and_id,
             cells_hash: self.cells_hash,

@@ -8,6 +8,7 @@ use super::columns::{ColumnRole, Columns};
 use super::number::{NO_QUANTITY_WORDS, is_one_of, leading_units};
 use super::options::Options;
 use super::sku_cell::unescape_sku;
+use super::source::{ENCODING_ADVICE, is_illegible};
 use super::totals::is_reserved_label;
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
@@ -90,6 +91,10 @@ impl<'a> LocationColumnSearch<'a> {
         let columns = self.columns;
         for (&position, first) in columns.unread_locations.iter().zip(&mut self.first) {
             let location = cells.get(position).copied().unwrap_or_default();
+            if is_illegible(location) {
+                let header = quoted(&columns.headers()[position]);
+                return Some(format!("the column {header} is garbled; {ENCODING_ADVICE}"));
+            }
             if cells == columns.headers() || !columns.cell_names_location(position, location) {
                 continue;
             }

@@ -13,6 +13,11 @@ use crate::files::error::FileError;
 pub(super) const ENCODING_ADVICE: &str = "save the file as CSV in UTF-8, or name its encoding, \
     such as --encoding windows-1252";
 
+/// Whether the wrong encoding has left no letter of a cell, so that it cannot even be compared.
+pub(super) fn is_illegible(cell: &str) -> bool {
+    cell.contains(char::REPLACEMENT_CHARACTER) && !cell.contains(char::is_alphabetic)
+}
+
 /// The first bytes of files that are mistaken for CSV.
 const NON_CSV_SIGNATURES: [(&[u8], &str); 7] = [
     (b"PK\x03\x04", "a workbook or a ZIP archive"),

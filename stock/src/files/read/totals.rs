@@ -1,5 +1,7 @@
 //! The signs of a totals row. None of them proves anything, because a brand may be called `Total`.
 
+use super::source::is_illegible;
+
 /// The labels that are a new SKU only with an apostrophe before them.
 ///
 /// NOTE: the export escapes SKUs that match one of these labels, so adding a label would make
@@ -15,9 +17,9 @@ const RESERVED_LABELS: [&str; 7] = [
 ];
 
 #[rustfmt::skip]
-const WORDS_FOR_TOTALS: [&str; 31] = [
+const WORDS_FOR_TOTALS: [&str; 30] = [
     "total", "totals", "subtotal", "sum", "result", "summe", "zwischensumme", "teilsumme",
-    "gesamtsumme", "gesamt", "ergebnis", "teilergebnis", "gesamtergebnis", "somme", "suma", "soma",
+    "gesamtsumme", "gesamt", "ergebnis", "teilergebnis", "gesamtergebnis", "somme", "suma",
     "totale", "subtotale", "totaal", "subtotaal", "razem", "celkem", "toplam", "итого", "итог",
     "сумма", "合計", "小計", "合计", "小计", "总计",
 ];
@@ -53,7 +55,8 @@ impl Mark {
         let empty = cell.is_empty().then_some(Self::Empty(position));
         let words =
             word_for_totals(cell).map(|word| [Self::AnyWord(position), Self::Word(position, word)]);
-        words.into_iter().flatten().chain(empty)
+        let illegible = is_illegible(cell).then_some(Self::AnyWord(position));
+        words.into_iter().flatten().chain(empty).chain(illegible)
     }
 }
 

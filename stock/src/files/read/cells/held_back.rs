@@ -9,11 +9,18 @@ use crate::files::read::rows::HeldBackUnits;
 impl RowCells<'_> {
     /// Returns `None` if the row holds back no units.
     pub(super) fn held_back_units(&self) -> Option<HeldBackUnits> {
-        let columns = self.columns.held_back.iter();
-        let filled = columns.filter(|(at, _)| is_nonzero_or_yes(self.text(Some(*at))));
+        let digits = |at| self.text(Some(at)).replace(char::REPLACEMENT_CHARACTER, "");
+        // A status does not overrule the user's own count, but leaves it in doubt.
+        let is_doubtful = self.is_off_sale() && !self.columns.quantity_is_available_units();
+        let status = self.columns.sale_status.filter(|_| is_doubtful);
+        let status = status.map(|at| (at, HeldBack::Unsellable));
+        let columns = self.columns.held_back.iter().copied();
+        let filled = columns
+            .filter(|(at, _)| is_nonzero_or_yes(&digits(*at)))
+            .chain(status);
         let other = filled.clone().find(|(_, kind)| *kind != HeldBack::Ordered);
-        let &(position, _) = other.or_else(|| filled.clone().next())?;
-        let units = filled.map(|(at, _)| self.parse_number_at(Some(*at)).unwrap_or(u64::MAX));
+        let (position, _) = other.or_else(|| filled.clone().next())?;
+        let units = filled.map(|(at, _)| self.parse_number_at(Some(at)).unwrap_or(u64::MAX));
         Some(HeldBackUnits {
             position,
             text: self.text(Some(position)).to_owned(),
@@ -30,7 +37,8 @@ impl RowCells<'_> {
     /// Whether the number at this position is no quantity, because the other system does not track
     /// the item.
     pub(super) fn is_untracked(&self, position: Option<usize>) -> bool {
-        let Some((tracker, no)) = self.columns.tracker else {
+        let is_its_column = position == self.columns.stock_of_other_system();
+        let Some((tracker, no)) = self.columns.tracker.filter(|_| is_its_column) else {
             return false;
         };
         let own = self.text(Some(tracker));

@@ -2,7 +2,7 @@
 
 use super::RowCells;
 use crate::files::read::columns::ColumnRole;
-use crate::files::read::totals::{Label, Mark, is_reserved_label, word_for_totals};
+use crate::files::read::totals::{Label, Mark, is_reserved_label};
 
 impl RowCells<'_> {
     /// A variant id shows that a row is an item, unless its label is one that an export would have
@@ -12,8 +12,8 @@ impl RowCells<'_> {
             [ColumnRole::Sku, ColumnRole::VariantId].map(|role| self.text(self.position(role)));
         match (sku, id) {
             ("", "") => {
-                let mut words = self.cells.iter().filter_map(|cell| word_for_totals(cell));
-                words.next().map(|_| Label::Alone)
+                let mut labels = self.cells.iter().filter_map(|cell| Label::of_sku(cell));
+                labels.find(|label| *label == Label::Alone)
             }
             (label, "") | ("", label) => Label::of_sku(label),
             _ => is_reserved_label(sku).then_some(Label::Alone),

@@ -14,7 +14,8 @@ pub(super) const LOCATION_WORDS: &str = "warehouse whse location inventorylocati
     inventorysite destination depot outlet facility shipto deliverto";
 
 /// What may be attached to one of the [`LOCATION_WORDS`], as in `Stock site` and `Store ID`.
-const LOCATION_PREFIXES: [&str; 4] = ["", "stock", "receiving", "destination"];
+const LOCATION_PREFIXES: &str = "stock store warehouse branch receiving destination delivery \
+    fulfillment fulfilment to shipto";
 const LOCATION_SUFFIXES: [&str; 8] = ["", "s", "name", "code", "id", "no", "number", "#"];
 
 /// Known headers that also occur as values, such as QuickBooks' item type `Inventory`.
@@ -33,7 +34,7 @@ const MISSING_UNIT_WORDS: &str =
 /// Words that show that a header counts none of these units, as in `Not allocated` or WooCommerce's
 /// `Backorders allowed?`.
 const NON_HELD_BACK_WORDS: &str =
-    "not non un allow allowed date id code bin reason description price cost value amount";
+    "not non un allow allowed date id code bin reason description price cost value";
 
 /// Headers for counted units. If a file has one, its stock level column is read as the stock before
 /// the count.
@@ -183,7 +184,7 @@ pub(super) fn may_name_locations(simplified: &str) -> bool {
             .filter_map(|end| rest.strip_suffix(end));
         stems.any(|stem| LOCATION_WORDS.split(' ').any(|word| word == stem))
     };
-    let starts = LOCATION_PREFIXES.iter();
+    let starts = LOCATION_PREFIXES.split(' ').chain([""]);
     starts
         .filter_map(|start| simplified.strip_prefix(start))
         .any(is_location)

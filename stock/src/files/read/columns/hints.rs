@@ -46,22 +46,25 @@ impl Columns {
         flag.unwrap_or_else(|| format!("--column {}=HEADER", role.name()))
     }
 
-    /// Says how to read only the available units.
+    /// Says how to keep units off sale that the file holds back.
     pub(crate) fn advice_for_available_units(&self) -> String {
-        if self.mode != ImportMode::Delivery
-            && let Some(&position) = self.unassigned_with_header(AVAILABLE_HEADERS).first()
-        {
-            let flag = self.flag_or_placeholder(ColumnRole::Quantity, position);
-            return format!("Read only the available units with {flag}");
-        }
         let header = self.quantity_header();
         let flag = column_flag(AVAILABLE_COLUMN_NAME, header);
-        format!(
+        let subtract = format!(
             "Subtract them from {} if it includes them, and then confirm with {} that it has only \
              available units",
             quoted(header),
             flag.unwrap_or_else(|| format!("--column {AVAILABLE_COLUMN_NAME}=HEADER"))
-        )
+        );
+        let advice = match self.unassigned_with_header(AVAILABLE_HEADERS).first() {
+            _ if self.mode == ImportMode::Delivery => return subtract,
+            Some(&position) => {
+                let flag = self.flag_or_placeholder(ColumnRole::Quantity, position);
+                format!("Read only the available units with {flag}")
+            }
+            None => subtract,
+        };
+        advice + ". To keep open orders, see \"Moving in with open orders\" in docs/recipes.md"
     }
 
     /// Whether the file has a header that only `stock export` writes.
@@ -260,8 +263,10 @@ impl Columns {
     }
 
     fn unread_positions(&self) -> impl Iterator<Item = usize> {
-        let is_read = |at: usize| {
-            self.positions.contains(&Some(at)) || self.held_back.iter().any(|held| held.0 == at)
+        let checked = [self.sale_status, self.tracker.map(|(at, _)| at)];
+        let is_read = move |at: usize| {
+            let is_held_back = self.held_back.iter().any(|held| held.0 == at);
+            self.positions.contains(&Some(at)) || checked.contains(&Some(at)) || is_held_back
         };
         (0..self.headers.len()).filter(move |at| !self.headers[*at].is_empty() && !is_read(*at))
     }

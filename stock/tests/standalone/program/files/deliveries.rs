@@ -232,6 +232,9 @@ async fn a_delivery_may_book_a_further_warehouse_if_the_file_also_names_the_book
     ] {
         book(&shop, id, &file(rows), &[]).await.is_clean();
     }
+    let total = file("TEE,3,1\nTotal,2,1".into());
+    let said = shop.stops_at(&total, &["--add=7"]).await;
+    said.has_error("invalid: line 2", "--accept again");
     let said = shop
         .import(file(others), &["--add=7", "--warehouse=0=4"])
         .await;

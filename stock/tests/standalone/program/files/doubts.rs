@@ -137,6 +137,15 @@ fn held_back() -> Vec<Case> {
             ..case
         },
         Case {
+            stored: "MUG,0",
+            file: "sku,qty,is_in_stock,counted / MUG,0,0,10",
+            filler: "#,0,1,",
+            advice: "--column available=counted",
+            new_file: Some("sku,qty,is_in_stock,counted / MUG,0,1,6"),
+            new_flags: None,
+            ..case
+        },
+        Case {
             file: "sku,qty,Backorder / MUG,10,4",
             flags: "--add n1",
             new_flags: Some("--add n1 --column available=qty"),
@@ -204,7 +213,7 @@ fn absent() -> Vec<Case> {
         file: "sku,qty / MUG,4",
         filler: "#,",
         flags: "--absent zero",
-        advice: "would empty 2 of the 3 records",
+        advice: "in warehouse 0 (2 of 3)",
         new_file: Some("sku,qty / MUG,4 / CAP,6"),
         right: "CAP=6 MUG=4 PEN=0",
         accepted: Some(("absent", "CAP=0 MUG=4 PEN=0")),
@@ -214,7 +223,7 @@ fn absent() -> Vec<Case> {
         case,
         Case {
             file: "sku,qty / No data,0",
-            advice: "would empty 3 of the 3 records",
+            advice: "in warehouse 0 (3 of 3)",
             accepted: Some(("absent", "CAP=0 MUG=0 No data=0 PEN=0")),
             ..case
         },
@@ -451,6 +460,18 @@ async fn ordinary_files_and_those_that_only_resemble_a_doubtful_one_are_applied_
             "",
             "CAP=0",
         ),
+        (
+            "MUG,10",
+            "sku,Variant Inventory Tracker,qty,counted / MUG,,10,0",
+            "",
+            "MUG=0",
+        ),
+        (
+            "",
+            "sku,Track Inventory,qty,counted / MUG,none,0,4",
+            "",
+            "MUG=4",
+        ),
         ("", bigcommerce, "", "KIT=2 KITE-BLUE=0 KITE-RED=7"),
         (
             "MUG,2",
@@ -489,6 +510,7 @@ async fn skip_invalid_skips_all_rows_of_a_doubtful_record_but_not_a_doubt_about_
         ("MUG,A,5,0 / MUG,B,,0", "--repeats add"),
         ("MUG,A,5,0 / MUG,B,4O,0", ""),
         ("MUG,A,5,0 / MUG,B,5,0", ""),
+        ("MUG,A,5,0 / MUG,B,C,3,0", ""),
         // The real item must not be emptied as an absent one.
         ("mug,A,5,0", "--absent zero"),
     ];
@@ -522,4 +544,31 @@ async fn a_delivery_never_creates_the_default_database() {
     let flags = ["--add=7", "--database-url=sqlite:stock.db"];
     shop.apply_with(file, &flags).await.is_clean();
     assert_eq!(stock(&shop).await, "MUG=5");
+}
+
+#[tokio::test]
+async fn the_wrong_encoding_does_not_hide_a_doubt() {
+    for (file, flags, advice) in [
+        (
+            "sku,Store,qty / MUG,Москва,5 / CAP,Казань,7",
+            "",
+            "--encoding",
+        ),
+        (
+            "sku,qty,Reserved / MUG,5000,1\u{A0}200",
+            "",
+            "--accept held-back",
+        ),
+        ("sku,bin,qty / MUG,А-1,5 / MUG,Б-1,5", "", "--repeats add"),
+        (
+            "sku,bin,qty / MUG,A,5 / MUG,B,3 / MUG,ИТОГО,8",
+            "--repeats add",
+            "--accept totals",
+        ),
+    ] {
+        let file = file.replace(" / ", "\n");
+        let saved = encoding_rs::WINDOWS_1251.encode(&file).0;
+        let said = Shop::sqlite().import(saved, &words(flags)).await;
+        assert_eq!(said.has_error("", advice).status, Some(1));
+    }
 }

@@ -48,6 +48,7 @@ async fn an_import_doubts_a_new_sku_that_resembles_an_existing_one() {
         ("4/5", "04. Mai"),
         ("MUG", "MUG."),
         ("HAT", "hat"),
+        ("4006386333931", "4006390000000"),
         ("CAP,", "*cap"),
     ];
     let shop = Shop::sqlite();

@@ -167,14 +167,19 @@ async fn an_import_zeroes_no_missing_record_while_a_row_is_unreadable() {
     let shop = Shop::sqlite();
     shop.apply("sku,qty\nA,1\n4006381333931,5\n").await;
     let before = shop.levels().await;
-    for row in ["4.00638E+12,5", "4.00638E+12,", "4006381333931,1,000"] {
+    for row in [
+        "4.00638E+12,5",
+        "4.00638E+12,",
+        "4006381333931,1,000",
+        "Total,6",
+    ] {
         let flags = ["--skip-invalid", "--absent", "zero"];
         let said = shop
             .apply_with(format!("sku,qty\nA,1\n{row}\n"), &flags)
             .await;
         shop.stops_at(&format!("sku,qty\nA,2\n{row}\n"), &ZERO)
             .await;
-        said.has_error("refused: 1 record", "line 3 names no record clearly");
+        said.has_error("refused: 1 record", "line 3 leaves open");
         assert_eq!(said.status, Some(1));
     }
     assert_eq!(shop.levels().await, before);
@@ -186,11 +191,13 @@ async fn a_repeated_list_does_not_restore_shipped_units() {
 }
 
 #[tokio::test]
-async fn a_list_is_not_doubted_as_repeated_if_its_last_import_was_partial() {
+async fn a_list_is_not_doubted_as_repeated_if_its_last_import_read_it_differently() {
     for (first, second) in [
-        ("--create-only", "--repeats=add"),
+        (
+            "--repeats=add --create-only --accept=held-back",
+            "--repeats=add",
+        ),
         ("--repeats=agree --accept=held-back", "--repeats=add"),
-        ("--repeats=add --skip-invalid", "--repeats=add"),
     ] {
         let shop = Shop::sqlite();
         shop.apply("sku,qty\nMUG,1\n").await;
@@ -201,6 +208,20 @@ async fn a_list_is_not_doubted_as_repeated_if_its_last_import_was_partial() {
             .await
             .is_clean();
         assert_eq!(shop.levels().await, levels(&[("MUG", 10), ("CAP", 2)]));
+    }
+}
+
+#[tokio::test]
+async fn a_list_is_doubted_as_repeated_after_it_has_created_its_records_or_had_rows_skipped() {
+    for first in [
+        ["--create-only", "--accept=held-back"],
+        ["--skip-invalid", "--absent=zero"],
+    ] {
+        let (shop, file) = (Shop::sqlite(), "sku,qty,Damaged\nMUG,5,1\nCAP,9,0\n");
+        shop.apply_with(file, &first).await;
+        shop.ship("1", &[("CAP", 2)]).await;
+        let said = shop.stops_at(file, &["--column=available=qty"]).await;
+        said.has_error("invalid: line 3", "--accept again");
     }
 }
 

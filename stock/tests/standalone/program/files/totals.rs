@@ -18,6 +18,12 @@ async fn a_row_with_a_sign_of_totals_and_the_sum_of_other_rows_is_doubted() {
             &[3, 5, 6],
         ),
         (&pivot, &[4, 6]),
+        (&format!("{shelves}\nMUG,A,Total,100\nMUG,B,1,2"), &[4]),
+        (&format!("Total général,,,100\n{shelves}"), &[2]),
+        (
+            "A,,,5\nB,,,7\nShirts Total,,,12\nC,,,1\nHats Total,,,1",
+            &[4, 6],
+        ),
         (
             &format!("MUG,,,105\nMUG,A,,100\n{shelves}\nMUG,B,,5\nMUG,B,1,5"),
             &[2, 3, 6],
@@ -104,6 +110,24 @@ async fn a_last_row_with_a_word_for_totals_is_skipped_only_with_the_exact_sum() 
 }
 
 #[tokio::test]
+async fn the_totals_of_a_count_sheet_are_checked_in_both_columns() {
+    for (last, status) in [
+        ("Razem,12,", 0),
+        ("Total,12,4", 0),
+        ("Total,,4", 0),
+        ("Total,12,5", 1),
+        ("Razem,13,", 1),
+        ("CAP Total,7,", 1),
+        (",,4,Colgate Total", 1),
+    ] {
+        let file = format!("sku,stock,counted,name\nMUG,5,4\nCAP,7,\n{last}\n");
+        let said = Shop::sqlite().import(file, &[]).await;
+        assert_eq!(said.status, Some(status), "{last}: {said:#?}");
+        assert!(said.out.contains("\n2 to create"), "{last}: {said:#?}");
+    }
+}
+
+#[tokio::test]
 async fn a_word_for_totals_is_an_item_if_it_is_stored_or_escaped_or_has_a_variant_id() {
     let shop = Shop::migrated().await;
     let said = shop
@@ -132,6 +156,7 @@ async fn a_subtotal_without_a_sku_or_a_warehouse_is_invalid() {
         let said = Shop::sqlite()
             .import(format!("sku,location,qty\n{rows}\n"), &[])
             .await;
-        said.has_error("invalid: line 3", "delete").has_messages(1);
+        said.has_error("invalid: line 3", "delete");
+        assert!(!said.errors.contains("need a number"), "{said:#?}");
     }
 }

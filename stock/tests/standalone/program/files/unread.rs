@@ -86,6 +86,9 @@ async fn a_file_with_an_unread_column_of_several_places_is_rejected() {
         "DestinationSite",
         "Stock site",
         "Inventory Site",
+        "Store Location",
+        "Fulfillment Location",
+        "To Warehouse",
         "Location Name",
     ] {
         let said = shop.import(file(header), &DELIVERY).await;
@@ -163,6 +166,7 @@ async fn a_count_doubts_a_column_with_the_units_of_open_orders() {
         "QtyCommitted",
         "quantitycommitted",
         "RESERVEDSTOCK",
+        "Reserved amount",
         "Committed (not editable)",
     ] {
         let shop = Shop::migrated().await;

@@ -45,13 +45,6 @@ pub(crate) enum Topic {
     Shortage,
 }
 
-impl RowProblem {
-    pub(super) fn with_topic(mut self, topic: Topic) -> Self {
-        self.topic = Some(topic);
-        self
-    }
-}
-
 impl fmt::Display for RowProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "line {}", self.line)?;

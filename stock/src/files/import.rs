@@ -38,7 +38,6 @@ use self::control_total::listed_units;
 pub(crate) use self::plan::RowOutcome;
 use self::repeats::RowRelation;
 pub(crate) use self::survey::{FirstPassFindings, Verdict};
-use super::error::RowProblem;
 use super::read::file::StockFile;
 use super::read::options::Absent;
 use super::read::rows::RowEntry;
@@ -65,7 +64,6 @@ pub(crate) struct Import<'a> {
 #[derive(Debug)]
 pub(crate) struct BatchReport {
     pub(crate) outcomes: Vec<RowOutcome>,
-    pub(crate) warnings: Vec<RowProblem>,
     /// The line number of the last row read so far.
     pub(crate) last_line: u64,
     listed_units: u128,
@@ -116,7 +114,6 @@ impl<'a> Import<'a> {
         let removals = plan::plan_removals(self.inventory, keys).await?;
         Ok(Some(BatchReport {
             outcomes: removals.into_iter().map(RowOutcome::Removed).collect(),
-            warnings: Vec::new(),
             last_line: self.last_line,
             listed_units: 0,
         }))
@@ -125,9 +122,7 @@ impl<'a> Import<'a> {
     /// Applies the planned changes, and marks the rows that the database rejects as refused. If
     /// this fails, some of the changes may already have been applied.
     pub(crate) async fn apply(&mut self, report: &mut BatchReport) -> anyhow::Result<()> {
-        let shortages =
-            writer::apply_outcomes(self.inventory, self.file, &mut report.outcomes).await?;
-        report.warnings.extend(shortages);
+        writer::apply_outcomes(self.inventory, self.file, &mut report.outcomes).await?;
         for plan in report.outcomes.iter().filter_map(RowOutcome::plan) {
             plan.record_in(&mut self.batches.own_changes);
         }
@@ -151,12 +146,8 @@ impl<'a> Import<'a> {
             .buffered(MAX_CONCURRENT_LOG_READS)
             .try_collect()
             .await?;
-        let plans = outcomes.iter().filter_map(RowOutcome::plan);
-        let shortages = plans.filter_map(|plan| plan.shortage_warning(self.file.columns()));
-        let warnings = shortages.collect();
         Ok(BatchReport {
             outcomes,
-            warnings,
             last_line: self.last_line,
             listed_units,
         })

@@ -42,7 +42,7 @@ impl<'a> Screen<'a> {
             "database: {database}\ncolumns: {}",
             file.columns()
         ));
-        if let Some(unread) = file.list_unread_columns() {
+        if let Some(unread) = file.columns().list_unread_columns() {
             print_line(format_args!("unread columns: {unread}"));
         }
         if let Some(warehouse) = file.assumed_warehouse() {
@@ -90,13 +90,15 @@ impl<'a> Screen<'a> {
             match outcome {
                 RowOutcome::Invalid(problem) => self.messages.add(Severity::Invalid, problem),
                 RowOutcome::Refused(problem) => self.messages.add(Severity::Refused, problem),
+                RowOutcome::Changed(plan) => {
+                    if let Some(warning) = plan.shortage_warning(self.file.columns()) {
+                        self.messages.add(Severity::Warning, &warning);
+                    }
+                }
                 _ => {}
             }
         }
         self.total += report.control_total();
-        for warning in &report.warnings {
-            self.messages.add(Severity::Warning, warning);
-        }
         for message in self.messages.take_small_if_too_many() {
             self.bar.suspend(|| eprint_line(message));
         }

@@ -102,7 +102,7 @@ impl RowPlan {
     }
 
     /// Warns if open orders hold more units than the file says exist.
-    pub(super) fn shortage_warning(&self, columns: &Columns) -> Option<RowProblem> {
+    pub(crate) fn shortage_warning(&self, columns: &Columns) -> Option<RowProblem> {
         self.has_shortage.then(|| {
             let cause = format!(
                 "orders hold more of {} than this quantity, and keep their units. If an order \
@@ -111,10 +111,12 @@ impl RowPlan {
                  docs/recipes.md)",
                 self.row.name
             );
-            let warning = self
-                .row
-                .problem_in_column(columns, ColumnRole::Quantity, cause);
-            warning.with_topic(Topic::Shortage)
+            RowProblem {
+                topic: Some(Topic::Shortage),
+                ..self
+                    .row
+                    .problem_in_column(columns, ColumnRole::Quantity, cause)
+            }
         })
     }
 

@@ -10,6 +10,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 
 use super::*;
+use crate::files::error::RowProblem;
 use crate::files::export;
 use crate::files::read::options::Options;
 use crate::files::read::source::RereadableFile;
@@ -121,7 +122,6 @@ async fn apply_like_dry_run(
         import.apply(&mut report).await.unwrap();
         total += report.control_total();
         outcomes.extend(report.outcomes);
-        problems.extend(report.warnings);
     }
     let after = exported_stocks(inventory).await;
     let exported = ControlTotal {
@@ -139,6 +139,11 @@ async fn apply_like_dry_run(
         assert!(
             discriminant(&outcome) == discriminant(&planned),
             "{flags}, batches of {batch_size}: {outcome:?}, but the dry run has {planned:?}"
+        );
+        problems.extend(
+            outcome
+                .plan()
+                .and_then(|plan| plan.shortage_warning(file.columns())),
         );
         if let RowOutcome::Invalid(problem) | RowOutcome::Refused(problem) = outcome {
             problems.push(problem);

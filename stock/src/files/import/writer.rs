@@ -16,7 +16,6 @@ use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::request::{Change, MAX_CHANGES, Request};
 use crate::domain::unit_of_work::Rejection;
-use crate::files::error::RowProblem;
 use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
 use crate::files::read::options::BelowCommitted;
@@ -40,25 +39,22 @@ type CountedQuantities = HashMap<StockKey, Quantity>;
 
 /// Applies each [`RowOutcome::Changed`], or turns it into [`RowOutcome::Refused`]. Applies each
 /// [`RowOutcome::Removed`].
-///
-/// Returns any warnings that only came up while writing.
 pub(super) async fn apply_outcomes(
     inventory: &Inventory,
     file: &StockFile,
     outcomes: &mut [RowOutcome],
-) -> anyhow::Result<Vec<RowProblem>> {
+) -> anyhow::Result<()> {
     let columns = file.columns();
     let reason = Reason::new(LOG_REASON)?;
     for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
         regroup_variants(inventory, columns, outcomes).await?;
     }
     create_records_and_assign_skus(inventory, columns, outcomes).await?;
-    let mut shortages = Vec::new();
     for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
         if let Some(delivery) = &file.options.add {
             book_delivered_units(inventory, columns, outcomes, delivery, &reason).await?;
         }
-        shortages.extend(reset_records(inventory, file, outcomes, &reason).await?);
+        reset_records(inventory, file, outcomes, &reason).await?;
         remove_available_from_short_records(inventory, columns, outcomes, &reason).await?;
         remove_available_with_retries(
             inventory,
@@ -68,7 +64,7 @@ pub(super) async fn apply_outcomes(
         )
         .await?;
     }
-    Ok(shortages)
+    Ok(())
 }
 
 async fn regroup_variants(
@@ -190,16 +186,15 @@ async fn book_delivered_units(
     Ok(())
 }
 
-/// Resets the records. Returns a warning for each record whose orders have grown beyond the row's
-/// quantity since it was planned.
+/// Resets the records. A record whose orders have grown beyond the row's quantity since it was
+/// planned gets a shortage, if those are allowed.
 async fn reset_records(
     inventory: &Inventory,
     file: &StockFile,
     outcomes: &mut [RowOutcome],
     reason: &Reason,
-) -> Result<Vec<RowProblem>, Error> {
+) -> Result<(), Error> {
     let may_be_short = file.options.below_committed == BelowCommitted::Zero;
-    let mut shortages = Vec::new();
     while let Some((positions, changes)) =
         request_lines_with_positions(outcomes, |plan| change_to_set_planned_stock(plan, reason))
     {
@@ -215,12 +210,11 @@ async fn reset_records(
         match &mut outcomes[positions[index]] {
             RowOutcome::Changed(plan) if may_be_short && error.code() == Code::BelowCommitted => {
                 plan.has_shortage = true;
-                shortages.extend(plan.shortage_warning(file.columns()));
             }
             outcome => refuse_row(outcome, file.columns(), &error),
         }
     }
-    Ok(shortages)
+    Ok(())
 }
 
 async fn remove_available_from_short_records(

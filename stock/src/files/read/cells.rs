@@ -85,22 +85,16 @@ impl<'a> RowCells<'a> {
                 .and_then(|()| self.parse_record_name())
                 .ok()
         };
-        let is_unattributed = name.is_none();
-        // A location without a number is another warehouse, unless it is a shelf in a sum.
-        let is_elsewhere =
-            self.unnumbered_warehouse().is_some() && !self.file.options.sums_repeated_rows();
         // Rows with an illegible cell may differ in it.
         let illegible = self.cells.iter().any(|cell| is_illegible(cell));
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
         RowEntry {
             line: self.line,
             content,
+            guesses: name
+                .as_ref()
+                .map_or_else(|| self.guess_record_names(), |_| Vec::new()),
             name,
-            guesses: if is_unattributed && !is_elsewhere {
-                self.guess_record_names()
-            } else {
-                Vec::new()
-            },
             quantity_cell: self.quantity_cell(),
             numbers: self.unit_positions().map(|at| self.signed_number_at(at)),
             label: self.totals_label(),

@@ -17,9 +17,6 @@ const PLUS_SIGN_ERROR: &str = "looks like a change, but the import would set the
     add these units, use --add ID, and take any negative ones out with a `remove` operation. If \
     the numbers are stock levels, delete their plus signs";
 
-/// How many rows are searched for the columns that hold numbers.
-const MAX_ROWS_SEARCHED_FOR_NUMBERS: usize = 100;
-
 /// A file that is ready to be read.
 #[derive(Debug)]
 pub(crate) struct StockFile {
@@ -35,8 +32,6 @@ pub(crate) struct StockFile {
     pub(crate) last_line: u64,
     /// What to do about a row without a SKU.
     pub(super) naming_advice: String,
-    /// The positions of the columns with a number in their first rows.
-    numeric_columns: BTreeSet<usize>,
 }
 
 impl StockFile {
@@ -65,7 +60,6 @@ impl StockFile {
             decimals: HashMap::new(),
             rows: 0,
             naming_advice: String::new(),
-            numeric_columns: BTreeSet::new(),
         };
         file.prescan_rows()?;
         if options.guesses_delivery_quantity_column()
@@ -82,11 +76,6 @@ impl StockFile {
 
     pub(crate) fn columns(&self) -> &Columns {
         &self.header.columns
-    }
-
-    /// Lists the unread columns, with the most important first. `None` if there are none.
-    pub(crate) fn list_unread_columns(&self) -> Option<String> {
-        self.columns().list_unread_columns(&self.numeric_columns)
     }
 
     /// The warehouse of every row, if no column has warehouses.
@@ -138,10 +127,6 @@ impl StockFile {
             let cells = row.cells();
             if !columns.accepts_cell_count(cells.len()) {
                 continue;
-            }
-            if self.rows <= MAX_ROWS_SEARCHED_FOR_NUMBERS {
-                let numeric = (0..cells.len()).filter(|at| is_number(cells[*at]));
-                self.numeric_columns.extend(numeric);
             }
             names.inspect_row(&cells);
             arrivals.inspect_row(&cells);

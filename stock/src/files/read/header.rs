@@ -62,15 +62,13 @@ impl Header {
         source: &RereadableFile,
         options: &Options,
     ) -> Result<Self, FileError> {
-        let mut search = HeaderSearch::default();
+        let mut closest = None;
         for delimiter in DELIMITERS {
-            match search.scan_with_delimiter(lines, source, delimiter, options) {
-                Ok(Some(header)) => return Ok(header),
-                Ok(None) => {}
-                Err(error) => search.read_error = Some(error),
+            if let Some(header) = scan(lines, source, delimiter, options, &mut closest)? {
+                return Ok(header);
             }
         }
-        Err(search.into_error())
+        Err(closest.map_or(FileError::Empty, RejectedHeader::into_error))
     }
 
     /// Returns the first line below this header that has a quantity, or `u64::MAX` if none of the
@@ -93,14 +91,6 @@ impl Header {
         }
         Ok(u64::MAX)
     }
-}
-
-/// The best candidate and the last read error so far, which explain the failure if no header is
-/// found.
-#[derive(Debug, Default)]
-struct HeaderSearch {
-    closest: Option<RejectedHeader>,
-    read_error: Option<FileError>,
 }
 
 /// A row that was tried as the header, but did not match.
@@ -142,64 +132,53 @@ impl RejectedHeader {
     }
 }
 
-impl HeaderSearch {
-    fn scan_with_delimiter(
-        &mut self,
-        lines: &Range<u64>,
-        source: &RereadableFile,
-        delimiter: char,
-        options: &Options,
-    ) -> Result<Option<Header>, FileError> {
-        let mut table = TextRowReader::new(source, delimiter, options.quotes)?;
-        let mut most_headers_above = 0;
-        for _ in 0..MAX_HEADER_SEARCH_ROWS {
-            let Some(row) = table.next_row(None)? else {
-                break;
-            };
-            if !lines.contains(&row.line) {
-                continue;
+/// Searches the lines for a header with this delimiter. `closest` keeps the best rejected row,
+/// which explains the failure if no header is found.
+fn scan(
+    lines: &Range<u64>,
+    source: &RereadableFile,
+    delimiter: char,
+    options: &Options,
+    closest: &mut Option<RejectedHeader>,
+) -> Result<Option<Header>, FileError> {
+    let mut table = TextRowReader::new(source, delimiter, options.quotes)?;
+    let mut most_headers_above = 0;
+    for _ in 0..MAX_HEADER_SEARCH_ROWS {
+        let Some(row) = table.next_row(None)? else {
+            break;
+        };
+        if !lines.contains(&row.line) {
+            continue;
+        }
+        match Columns::new(&row.cells(), &options.column, options.mode()) {
+            Ok(columns) => {
+                return Ok(Some(Header {
+                    line: row.line,
+                    delimiter,
+                    columns,
+                }));
             }
-            match Columns::new(&row.cells(), &options.column, options.mode()) {
-                Ok(columns) => {
-                    return Ok(Some(Header {
-                        line: row.line,
-                        delimiter,
-                        columns,
-                    }));
+            // Prefer a line of unknown headers to the data rows below it, even if they have
+            // more cells.
+            Err(mismatch) if mismatch.is_data && most_headers_above > 1 => {}
+            // A row with more cells than any line above it may be the header below a title.
+            Err(mismatch) if mismatch.may_be_data && mismatch.cells <= most_headers_above => {}
+            Err(mismatch) => {
+                if !mismatch.is_data {
+                    most_headers_above = most_headers_above.max(mismatch.cells);
                 }
-                // Prefer a line of unknown headers to the data rows below it, even if they have
-                // more cells.
-                Err(mismatch) if mismatch.is_data && most_headers_above > 1 => {}
-                // A row with more cells than any line above it may be the header below a title.
-                Err(mismatch) if mismatch.may_be_data && mismatch.cells <= most_headers_above => {}
-                Err(mismatch) => {
-                    if !mismatch.is_data {
-                        most_headers_above = most_headers_above.max(mismatch.cells);
-                    }
-                    let rejected = RejectedHeader {
-                        line: row.line,
-                        delimiter,
-                        mismatch,
-                    };
-                    // In a tie, any delimiter beats the comma, which may be a decimal mark.
-                    let closest = self.closest.as_ref();
-                    if closest.is_none_or(|closest| {
-                        rejected.header_likeness() >= closest.header_likeness()
-                    }) {
-                        self.closest = Some(rejected);
-                    }
+                let rejected = RejectedHeader {
+                    line: row.line,
+                    delimiter,
+                    mismatch,
+                };
+                // In a tie, any delimiter beats the comma, which may be a decimal mark.
+                let best = closest.as_ref().map(RejectedHeader::header_likeness);
+                if Some(rejected.header_likeness()) >= best {
+                    *closest = Some(rejected);
                 }
             }
         }
-        Ok(None)
     }
-
-    fn into_error(self) -> FileError {
-        match (self.closest, self.read_error) {
-            (Some(rejected), read_error) if read_error.is_none() || rejected.mismatch.known > 0 => {
-                rejected.into_error()
-            }
-            (_, read_error) => read_error.unwrap_or(FileError::Empty),
-        }
-    }
+    Ok(None)
 }

@@ -11,7 +11,10 @@ use crate::files::read::sku_cell::unescape_sku;
 
 impl RowCells<'_> {
     pub(super) fn guess_record_names(&self) -> Vec<RecordName> {
-        if !self.may_name_a_record() {
+        // A location without a number is another warehouse, unless it is a shelf in a sum.
+        let is_elsewhere =
+            self.unnumbered_warehouse().is_some() && !self.file.options.sums_repeated_rows();
+        if is_elsewhere || !self.may_name_a_record() {
             return Vec::new();
         }
         let name = |sku, variant_id| RecordName {

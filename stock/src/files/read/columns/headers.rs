@@ -190,11 +190,6 @@ pub(super) fn may_name_locations(simplified: &str) -> bool {
         .any(is_location)
 }
 
-/// Whether two headers start with the same word, as `Stock Leeds` and `Stock York` do.
-pub(super) fn start_alike(header: &str, other: &str) -> bool {
-    spaced_words(header).split_whitespace().next() == spaced_words(other).split_whitespace().next()
-}
-
 /// Why the units in a column are not for sale.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::files::read) enum HeldBack {

@@ -1,14 +1,13 @@
 //! Columns without a role. The import lists them and suggests them in its messages, because one of
 //! them may explain or change what the quantities mean.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use super::headers::{
     AVAILABLE_HEADERS, EXPORT_ONLY_HEADERS, FOREIGN_ID_HEADERS, HeldBack, LOCATION_WORDS,
     SKU_SUBSTITUTE_HEADERS, STOCK_TRACKING_HEADERS, delivered_units_rank, held_back_kind,
-    may_have_units, may_name_locations, mentions_units, start_alike,
+    may_have_units, may_name_locations, mentions_units,
 };
 use super::{AVAILABLE_COLUMN_NAME, ColumnRole, Columns, ImportMode};
 use crate::files::quoting::{quoted, shell_argument_if_safe};
@@ -22,7 +21,7 @@ const MAX_SUGGESTED_QUANTITY_COLUMNS: usize = 6;
 const MAY_BE_DELIVERY_HINT: &str =
     "An import sets the stock to these quantities; to add a delivery instead, also use --add ID";
 
-const MAX_LISTED_UNREAD_COLUMNS: usize = 10;
+const MAX_LISTED_UNREAD_COLUMNS: usize = 20;
 
 impl Columns {
     /// The flag that gives a role to the column at this position. `None` if a shell would need
@@ -200,22 +199,11 @@ impl Columns {
         STOCK_TRACKING_HEADERS.iter().find_map(find)
     }
 
-    /// Lists the unread columns, starting with those that may have quantities. `numeric` has the
-    /// positions of the columns with numbers. `None` if every column is read.
-    pub(in crate::files::read) fn list_unread_columns(
-        &self,
-        numeric: &BTreeSet<usize>,
-    ) -> Option<String> {
+    /// Lists the unread columns, starting with those whose headers mention units. `None` if every
+    /// column is read.
+    pub(crate) fn list_unread_columns(&self) -> Option<String> {
         let mut unread = Vec::from_iter(self.unread_positions());
-        unread.sort_by_cached_key(|at| {
-            let header = &self.headers[*at];
-            let is_like_quantity = start_alike(header, self.quantity_header());
-            Reverse((
-                mentions_units(header),
-                numeric.contains(at),
-                is_like_quantity,
-            ))
-        });
+        unread.sort_by_cached_key(|at| !mentions_units(&self.headers[*at]));
         let listed = unread.iter().take(MAX_LISTED_UNREAD_COLUMNS);
         let headers = Vec::from_iter(listed.map(|at| quoted(&self.headers[*at])));
         let list = match unread.len() - headers.len() {

@@ -34,13 +34,13 @@ async fn a_long_list_of_unread_columns_is_shortened_but_keeps_those_with_quantit
     let list = list.unwrap();
     let start = r"unread columns: `New count`, `\u{1b}[2J\u{202e}1`, ";
     assert!(list.starts_with(start), "{list}");
-    assert!(list.ends_with("9` and 2991 more"), "{list}");
+    assert!(list.ends_with("19` and 2981 more"), "{list}");
     said.is_clean();
     assert!(!(said.out + &said.errors).contains(['\x1b', '\u{202e}']));
 }
 
 #[tokio::test]
-async fn the_stock_of_another_place_is_listed_first_and_is_no_column_of_locations() {
+async fn the_stock_of_another_place_is_listed_and_is_no_column_of_locations() {
     for (filler, cell, chosen, other) in [
         ("Note,", "x,", "Inventory Leeds", "Inventory York"),
         ("Note,", "x,", "Leeds", "York"),
@@ -51,8 +51,10 @@ async fn the_stock_of_another_place_is_listed_first_and_is_no_column_of_location
         let file = format!("SKU,{headers}{chosen},{other}\nMUG,{cells}4,1\nTEE,{cells}2,3\n");
         let flag = format!("--column=quantity={chosen}");
         let said = Shop::migrated().await.import(file, &[&flag]).await;
-        let start = format!("unread columns: `{other}`");
-        assert!(said.is_clean().out.contains(&start), "{said:?}");
+        assert!(
+            said.is_clean().out.contains(&format!("`{other}`")),
+            "{said:?}"
+        );
     }
     for (quantity, mode) in [
         ("Inventory", "--repeats=add"),

@@ -39,7 +39,8 @@ async fn the_documented_query_undoes_a_wrong_import_and_keeps_later_changes(back
     // The wrong file empties C, VASE and variant 9, and creates D. The right file has already
     // followed for A and D.
     let wrong = "sku,stock\nA,100\nB,100\nD,100";
-    shop.apply_with(wrong, &["--absent", "zero"]).await;
+    shop.apply_with(wrong, &["--absent=zero", "--accept=absent"])
+        .await;
     shop.ship("1", &[("A", 3), ("B", 3)]).await;
     shop.apply_with("sku,qty\nB,5\nC,5", &["--add", "note-1"])
         .await;

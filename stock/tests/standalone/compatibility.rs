@@ -17,7 +17,14 @@ fn stock() -> &'static Path {
 #[tokio::test]
 async fn commands_flags_defaults_and_variables_of_the_last_release_still_exist()
 -> anyhow::Result<()> {
-    Release::check_newest(async |release| commands::gone(release, "stock", stock()).await).await
+    // That default counted two shelves with 5 units each as 5. The changelog has the upgrade step.
+    let changed = "the default of `stock import --repeats` is ``, and was `agree`";
+    Release::check_newest(async |release| {
+        let mut gone = commands::gone(release, "stock", stock()).await?;
+        gone.retain(|difference| difference != changed);
+        Ok(gone)
+    })
+    .await
 }
 
 #[tokio::test]

@@ -42,7 +42,9 @@ async fn a_record_in_a_new_warehouse_inherits_the_product_of_its_variant(backend
     let first = "sku,warehouse,product_id,qty\nM,0,7,5\nL,1,,5\nL,0,7,5\nS,0,,5\n";
     shop.apply(first).await.is_clean();
     // The records of `S` disagree from here on.
-    shop.apply("sku,warehouse,product_id,qty\nS,2,7,5\n").await;
+    shop.apply("sku,warehouse,qty\nS,2,5\n").await.is_clean();
+    let disagree = "UPDATE product_stocks SET product_id = 7 WHERE warehouse_id = 2";
+    backend.run_sql(disagree).await;
     shop.apply("sku,warehouse,qty\nM,1,5\nS,1,5\n")
         .await
         .is_clean();

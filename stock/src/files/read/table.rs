@@ -222,7 +222,15 @@ impl TextRowReader {
             .iter()
             .filter(|line| looks_like_row(line, columns))
             .count();
-        Ok(self.delimiter == '\t' || (starts_like_a_row && 2 * rows > lines.len()))
+        // Both readings agree if the lines have no values but those of the joined row.
+        let has_other_value = |line: &TextRow| {
+            let mut values = columns
+                .positions_in_use()
+                .map(|at| (line.cell(at), row.cell(at)));
+            values.any(|(own, joined)| !own.is_empty() && own != joined)
+        };
+        let is_likely = starts_like_a_row && 2 * rows > lines.len();
+        Ok(self.delimiter == '\t' || (is_likely && lines.iter().any(has_other_value)))
     }
 }
 

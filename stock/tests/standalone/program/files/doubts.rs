@@ -27,7 +27,7 @@ struct Case {
     new_file: Option<&'static str>,
     new_flags: Option<&'static str>,
     right: &'static str,
-    /// The name of the doubt, and the stock once it is accepted, which is that of version 0.1.11.
+    /// The name for `--accept`, and the stock that the import then stores, as version 0.1.11 did.
     accepted: Option<(&'static str, &'static str)>,
 }
 
@@ -96,7 +96,9 @@ impl Case {
         if let Some((name, as_written)) = self.accepted {
             let flags = [&flags[..], &["--accept", name]].concat();
             let said = shop.apply_with(&file, &flags).await;
-            assert_eq!(said.status, Some(0), "{said:#?}");
+            let mut messages = said.errors.lines();
+            let is_quiet = messages.all(|line| line.starts_with("warning: no row has a quantity"));
+            assert!(said.status == Some(0) && is_quiet, "{said:#?}");
             assert_eq!(stock(&shop).await, as_written, "{file}");
         }
     }

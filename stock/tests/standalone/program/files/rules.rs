@@ -266,3 +266,17 @@ async fn an_import_of_a_large_file_creates_over_a_thousand_records_per_transacti
     let units = "SELECT SUM(stock) FROM product_stocks";
     assert_eq!(backend.run_sql(units).await, [Some(1_100)]);
 }
+
+#[tokio::test]
+async fn neither_a_total_nor_a_skipped_location_affects_the_records_of_another_warehouse() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,warehouse,qty\nA,0,5\nA,1,5\nB,1,1\n").await;
+    let file = "sku,warehouse,qty\nA,1,4\nB,1,2\nTotal,,6\n";
+    shop.apply_with(file, &["--warehouse=0", "--absent=zero", "--accept=absent"])
+        .await
+        .is_clean();
+    let file = "sku,warehouse,qty\nA,1,3\nA,Depot,9\n";
+    shop.apply_with(file, &["--skip-invalid"]).await;
+    let stored = Vec::from_iter(shop.levels().await.into_values());
+    assert_eq!(stored, [5, 3, 2]);
+}

@@ -136,17 +136,10 @@ async fn an_import_reads_random_files_written_by_the_csv_crate() {
             right.insert((sku, 0), units);
         }
         let shop = Shop::sqlite();
-        let file = file.into_inner().unwrap();
         let said = shop
-            .apply_with(&file, &["--accept=new-skus", "--skip-invalid"])
+            .apply_with(file.into_inner().unwrap(), &["--accept=new-skus"])
             .await;
-        // By chance, the lines of a cell can look like rows.
-        let mut stored = shop.levels().await;
-        assert!(stored.len() >= 299, "{said:#?}");
-        stored.retain(|record, units| right.get(record) != Some(units));
-        assert_eq!(stored, BTreeMap::new());
-        let flags = ["--accept=new-skus", "--quotes=csv"];
-        shop.apply_with(file, &flags).await.is_clean();
+        said.is(0, "300 created, 0 reset, 0 unchanged").is_clean();
         assert_eq!(shop.levels().await, right);
     }
 }

@@ -159,7 +159,7 @@ impl<'a> Import<'a> {
             return CheckedRow::Skipped(RowOutcome::ClosingTotal);
         }
         let objection = self.survey.objection_to(&entry);
-        if let Some(problem) = objection.and_then(|it| it.problem(&entry, columns)) {
+        if let Some(problem) = objection.and_then(|objection| objection.problem(&entry, columns)) {
             return CheckedRow::Skipped(RowOutcome::Invalid(problem));
         }
         let mut resolved = match entry.content {

@@ -40,7 +40,8 @@ impl<T> LineClaims<T> {
             .sort_unstable_by_key(|claim| (claim.subject, claim.line));
     }
 
-    /// Sorts the claims, and returns those of each subject that has several, in line order.
+    /// Sorts the claims, and groups them by subject, in line order. A subject with only one claim
+    /// gets no group.
     pub(super) fn groups(&mut self) -> impl Iterator<Item = &[LineClaim<T>]> {
         self.sort();
         let groups = self.claims.chunk_by(|a, b| a.subject == b.subject);

@@ -82,7 +82,10 @@ impl Objections {
     }
 
     pub(super) fn raise(&mut self, line: u64, objection: Objection) {
-        if !objection.doubt().is_some_and(|it| self.is_accepted(it)) {
+        if !objection
+            .doubt()
+            .is_some_and(|doubt| self.is_accepted(doubt))
+        {
             self.to_rows.entry(line).or_insert(objection);
         }
     }
@@ -96,7 +99,9 @@ impl Objections {
     /// The rows that may be meant for a stored item under another SKU.
     pub(super) fn lines_with_doubtful_sku(&self) -> impl Iterator<Item = u64> {
         let rows = self.to_rows.iter();
-        rows.filter_map(|(line, it)| (it.doubt() == Some(Doubt::NewSkus)).then_some(*line))
+        rows.filter_map(|(line, objection)| {
+            (objection.doubt() == Some(Doubt::NewSkus)).then_some(*line)
+        })
     }
 
     /// Whether skipping rows would not help, because the whole file is in doubt.
@@ -105,7 +110,7 @@ impl Objections {
             || self
                 .to_rows
                 .values()
-                .any(|it| *it == Objection::RepeatedList)
+                .any(|objection| *objection == Objection::RepeatedList)
     }
 }
 

@@ -32,7 +32,8 @@ pub(super) fn check_parts(rows: &[LineClaim<Part>], to: &mut Objections) {
     for row in rows {
         let (marks, units) = (&row.detail.marks, units_of(row));
         // A row may sum up only those since the last subtotal.
-        if above.rows > 1 && above.is(units) && !marks.iter().all(|it| marks_above.contains(it)) {
+        let stands_out = marks.iter().any(|mark| !marks_above.contains(mark));
+        if stands_out && above.rows > 1 && above.is(units) {
             to.raise(row.line, Objection::Subtotal);
             (above, marks_above) = Default::default();
         } else {

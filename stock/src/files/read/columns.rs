@@ -147,7 +147,8 @@ impl Columns {
         self.accepts_cell_count(cells) && (cells..self.headers.len()).all(may_lack)
     }
 
-    /// The position of the stock that the other system has written, unlike a count beside it.
+    /// The position of the column that the other system has filled in. If the file has two columns
+    /// of units, the quantity is the user's own count.
     pub(super) fn stock_of_other_system(&self) -> Option<usize> {
         self.position(ColumnRole::Expected)
             .or(self.position(ColumnRole::Quantity))

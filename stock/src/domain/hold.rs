@@ -78,8 +78,8 @@ pub struct Hold {
     pub state: HoldState,
     /// When the locked units expire.
     pub expiry: Expiry,
-    /// Whether the hold's locked units have expired, and neither this record nor the whole order
-    /// has been locked again since. Units that were paid for before the expiry are still held.
+    /// Whether the hold's locked units have expired, and the order has not made up for them. Units
+    /// that were paid for before the expiry are still held.
     pub lapsed: bool,
 }
 
@@ -289,6 +289,9 @@ pub(crate) fn apply_change(
         stock: levels.stock(),
         quantity: MAX_INTEGER,
     })?;
+    if planted("held-sums-not-moved") {
+        return Ok((levels, row.held, Some(hold)));
+    }
     Ok((levels, held, Some(hold)))
 }
 

@@ -47,8 +47,8 @@ pub enum Verb {
         /// When the holds of these lines expire, if they are not paid by then.
         expires_in: Option<ExpiresIn>,
     },
-    /// The order was paid: reserves all its locked units. The request is rejected if a hold has
-    /// expired since the latest [`Lock`](Self::Lock). With [`lines`](OrderRequest::lines), it locks
+    /// The order was paid: reserves all its locked units. The request is rejected while the order
+    /// has lost units by expiry. With [`lines`](OrderRequest::lines), it locks
     /// expired units again and pays them.
     Reserve,
     /// The order was cancelled before it was paid: unlocks all its locked units.

@@ -26,6 +26,11 @@ pub enum RejectionReason {
     #[error("order {order_id} has no units of this item: lock some with this `order_id` first")]
     HoldNotFound { order_id: OrderId },
     #[error(
+        "order {order_id} has no units of this item to return; if the order has been pruned, use \
+         `add` to put them back in stock"
+    )]
+    NothingToReturn { order_id: OrderId },
+    #[error(
         "{} requested, but order {order_id} has {}",
         count_of(*quantity, "unit"), held.describe_shortage(*operation)
     )]
@@ -37,7 +42,7 @@ pub enum RejectionReason {
     },
     #[error(
         "the hold of order {order_id} has expired, and its units have already been freed; \
-         lock them again only if the order still needs them"
+         lock them again only if the order still needs them, or else give them up with `replace`"
     )]
     HoldExpired { order_id: OrderId },
     #[error("the record has version {version}, not {expected}: read it again")]
@@ -96,6 +101,7 @@ impl RejectionReason {
     pub(crate) fn order_id(&self) -> Option<&OrderId> {
         match self {
             Self::HoldNotFound { order_id }
+            | Self::NothingToReturn { order_id }
             | Self::HoldExceeded { order_id, .. }
             | Self::HoldExpired { order_id }
             | Self::ReturnExceeded { order_id, .. }
@@ -127,7 +133,7 @@ impl RejectionReason {
             Self::IsHeld { .. } => Code::InsufficientLocked,
             Self::Kept { .. } | Self::NoWarehouse { .. } => Code::InsufficientStock,
             Self::LimitExceeded { .. } => Code::LimitExceeded,
-            Self::HoldNotFound { .. } => Code::HoldNotFound,
+            Self::HoldNotFound { .. } | Self::NothingToReturn { .. } => Code::HoldNotFound,
             Self::HoldExceeded { .. }
             | Self::ReturnExceeded { .. }
             | Self::ShippedUnknown { .. } => Code::HoldExceeded,

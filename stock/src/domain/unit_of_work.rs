@@ -3,6 +3,7 @@
 // The rest of this module is internal, and applies requests in memory. Begin with `work`.
 pub(crate) mod changed;
 mod draft;
+mod invariants;
 mod limits;
 mod lines;
 mod losses;

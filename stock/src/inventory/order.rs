@@ -156,8 +156,8 @@ impl<'a> Order<'a> {
         Call::new(self.inventory, lock)
     }
 
-    /// The order was paid: reserves all its locked units. Fails with `hold_expired` if a hold has
-    /// expired, and neither the [order](Self::lock) nor that record was locked again.
+    /// The order was paid: reserves all its locked units. Fails with `hold_expired` if units have
+    /// expired, until you [lock](Self::lock) them again or [replace](Call::replace) the cart.
     ///
     /// With [`lines`](Call::lines), a late payment succeeds too: it locks the expired units again,
     /// or fails with `insufficient_stock` or `limit_exceeded`. It never takes more than those, so a

@@ -11,6 +11,7 @@ mod input;
 mod large_orders;
 mod levels;
 mod limits;
+mod lost_units;
 mod operations;
 mod order_lines;
 mod orders;

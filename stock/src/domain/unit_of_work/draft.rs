@@ -193,10 +193,12 @@ impl Edits {
                 .entry(key)
                 .and_modify(|tracked| tracked.current = row);
         }
-        for row in self.holds.into_values() {
+        for (key, row) in self.holds {
+            let original = state.holds.get(&key).map(|tracked| tracked.original);
             state.put_hold(TrackedHold {
                 row,
                 has_changed: true,
+                original: original.unwrap_or_default(),
             });
         }
         for row in self.customer_rows {

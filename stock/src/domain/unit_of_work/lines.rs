@@ -248,6 +248,9 @@ impl RequestLine<'_> {
         let is_unpaid = named.iter().all(|row| row.hold.state == HoldState::Expired);
         let reason = match operation {
             Operation::Reserve if is_unknown(holds) => RejectionReason::LostUnknown { order_id },
+            _ if named.is_empty() && self.is_return() => {
+                RejectionReason::NothingToReturn { order_id }
+            }
             _ if named.is_empty() => RejectionReason::HoldNotFound { order_id },
             _ if self.is_return() && is_unknown(&named) => {
                 RejectionReason::ShippedUnknown { order_id }

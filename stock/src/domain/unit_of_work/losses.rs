@@ -4,13 +4,13 @@ use super::draft::Draft;
 use super::rejection::Rejection;
 use crate::domain::hold::ExpiredLine;
 use crate::domain::hold::HoldState;
-use crate::domain::hold_row::{HoldRow, lost_units_per_hold};
+use crate::domain::hold_row::{HoldRow, is_same_variant, lost_units_per_hold};
 use crate::domain::operation::Id;
 use crate::domain::request::{MAX_ORDER_RECORDS, WholeOrder};
 
 impl Draft<'_> {
-    /// Completes the lock of a whole order. Holds that expired before this lock no longer cause the
-    /// order's payment to be rejected.
+    /// Completes the lock of a whole order. A hold stays lapsed only while it has lost units, or
+    /// may have.
     pub(super) fn finish_order_lock(&mut self, order: &WholeOrder) -> Result<(), Rejection> {
         let holds = self.holds_of(&order.order_id);
         let open = holds.iter().filter(|row| row.hold.state == HoldState::Open);
@@ -26,18 +26,21 @@ impl Draft<'_> {
                 .iter()
                 .any(|row| has_replaced(row) && is_locked_here(row));
             for (row, lost) in holds.iter().zip(lost_units_per_hold(holds)) {
-                if replaces && row.has_lost_or_replaced_units() {
-                    rows.push(with_settled_losses(row, lost));
-                } else if row.hold.lapsed {
-                    rows.push((*row).clone());
+                let mut settled = if replaces {
+                    with_settled_losses(row, lost)
+                } else {
+                    (*row).clone()
+                };
+                settled.hold.lapsed &= lost > 0 || row.totals.is_none();
+                if settled != **row || (replaces && row.has_lost_or_replaced_units()) {
+                    rows.push(settled);
                 }
             }
         }
         if !rows.is_empty() {
             order.require_rows_locked(&self.request.keys(), rows.iter().map(|row| row.hold.key))?;
         }
-        for mut row in rows {
-            row.hold.lapsed = false;
+        for row in rows {
             self.put_hold(row);
         }
         Ok(())
@@ -86,10 +89,6 @@ impl Draft<'_> {
         lines.truncate(MAX_ORDER_RECORDS);
         lines
     }
-}
-
-fn is_same_variant(a: &&HoldRow, b: &&HoldRow) -> bool {
-    a.hold.key.variant_id == b.hold.key.variant_id
 }
 
 /// Returns the row with its variant's replaced units subtracted from the lost ones, which leaves

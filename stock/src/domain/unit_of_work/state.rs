@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::domain::customer::CustomerRow;
+use crate::domain::held::Held;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
@@ -35,6 +36,8 @@ pub(super) struct TrackedRow {
 pub(super) struct TrackedHold {
     pub(super) row: HoldRow,
     pub(super) has_changed: bool,
+    /// The units that the hold had when it was read.
+    pub(super) original: Held,
 }
 
 /// The orders of a customer.

@@ -2,7 +2,7 @@
 
 use super::rejection::Rejection;
 use crate::domain::hold::{Held, Hold, HoldState, RejectionReason};
-use crate::domain::hold_row::HoldRow;
+use crate::domain::hold_row::{HoldRow, first_hold_with_losses};
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::request::{Change, MAX_CHANGES, MAX_ORDER_RECORDS, OrderKind, WholeOrder};
@@ -10,21 +10,21 @@ use crate::failpoint::planted;
 
 impl WholeOrder {
     /// Returns the changes of an extension, or of a move without lines: one for each hold that has
-    /// units to extend or to move, sorted by record. `holds` must include at least the open and the
-    /// lapsed holds of the order.
+    /// units to extend or to move, sorted by record. `holds` must include at least the order's
+    /// holds that are open, are lapsed, or have lost units.
     pub(crate) fn changes_derived_from_holds(
         &self,
         holds: &[&HoldRow],
     ) -> Result<Vec<Change>, Rejection> {
         let is_extension = matches!(self.kind, OrderKind::Extend { .. });
-        let holds: Vec<_> = holds.iter().map(|row| &row.hold).collect();
-        // Reject a payment or an extension if one of the order's holds has expired. Applying it to
-        // the other holds would hide that the order has lost units.
+        // Applying a payment or an extension to the other holds would hide that the order has lost
+        // units, which someone else may have bought.
         if (self.kind.is_payment() || is_extension)
-            && let Some(hold) = holds.iter().find(|hold| hold.lapsed)
+            && let Some(row) = first_hold_with_losses(holds)
         {
-            return Err(hold_expired_error(hold));
+            return Err(hold_expired_error(&row.hold));
         }
+        let holds: Vec<_> = holds.iter().map(|row| &row.hold).collect();
         let mut changes = Vec::new();
         for hold in &holds {
             let units = match hold.held.source_level(self.kind.operation()) {

@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use super::draft::{Draft, Edits};
+use super::invariants;
 use super::state::{State, TrackedHold, TrackedRow};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::RejectionReason;
@@ -48,6 +49,7 @@ impl UnitOfWork {
     /// Adds a hold as it was read.
     pub fn put_hold_row(&mut self, row: HoldRow) {
         self.state.put_hold(TrackedHold {
+            original: row.hold.held,
             row,
             has_changed: false,
         });
@@ -132,6 +134,11 @@ impl UnitOfWork {
 
     /// Returns everything that must be written, sorted by record.
     pub fn into_changeset(mut self) -> Changeset {
+        let mut entries = self.entries.split_off(self.first_new_entry);
+        entries.sort_unstable_by_key(|entry| (entry.key, entry.version));
+        if cfg!(debug_assertions) {
+            invariants::assert_all(&self.state, &entries);
+        }
         let changed = self
             .state
             .rows
@@ -140,8 +147,6 @@ impl UnitOfWork {
         let rows = changed
             .map(|tracked| RowWrite::new(&tracked.original, tracked.current))
             .collect();
-        let mut entries = self.entries.split_off(self.first_new_entry);
-        entries.sort_unstable_by_key(|entry| (entry.key, entry.version));
         let mut holds: Vec<_> = self
             .state
             .holds

@@ -151,9 +151,8 @@ order_handler! {
     /// expired, it locks them again and pays for them, or fails with `insufficient_stock`. It never
     /// takes more than were locked or lost, so a second payment takes nothing.
     ///
-    /// A request without lines reserves all the locked units. If a hold has expired, and you have
-    /// not locked the order or that record again since, the whole request fails with
-    /// `hold_expired`.
+    /// A request without lines reserves all the locked units. If units have expired, it fails with
+    /// `hold_expired` until you lock them again, or set the cart with `replace`.
     reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |body, order| body.add_lines_to_call(order.reserve()),
     {"request_id": "order-45-paid", "lines": [{"sku": "TEE-M", "quantity": 2}]}
 }
@@ -207,8 +206,8 @@ order_handler! {
     /// Set when an order expires
     ///
     /// Makes all the order's locked units expire `expires_in` seconds from now. No units move, so
-    /// this works even if an item is sold out. If a hold has expired, and you have not locked the
-    /// order or that record again since, the whole request fails with `hold_expired`.
+    /// this works even if an item is sold out. If units have expired, the request fails with
+    /// `hold_expired` until you lock them again, or set the cart with `replace`.
     extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::build_call,
     {"request_id": "order-45-extend", "expires_in": 600}
 }

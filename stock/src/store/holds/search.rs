@@ -59,8 +59,11 @@ macro_rules! select_holds_of_order {
     };
 }
 
-const SELECT_OPEN_HOLDS_OF_ORDER: Sql =
-    select_holds_of_order!("WHERE h.order_id = ? AND lapsed = 0 AND state = 'open'");
+/// Also finds lost units in expired holds that were stored without `lapsed`.
+const SELECT_OPEN_HOLDS_OF_ORDER: Sql = select_holds_of_order!(
+    "WHERE h.order_id = ? AND lapsed = 0 AND state IN ('open', 'expired')
+        AND (state = 'open' OR lost > 0)"
+);
 const SELECT_LAPSED_HOLDS_OF_ORDER: Sql =
     select_holds_of_order!("WHERE h.order_id = ? AND lapsed > 0");
 

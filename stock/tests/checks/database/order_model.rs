@@ -53,7 +53,7 @@ const CASES: [&str; 15] = [
 
 #[apply(on_every_database)]
 async fn random_order_requests_on_two_instances_match_a_reference_model(backend: &Backend) {
-    let seed = std::env::var("ORDER_SEED").map_or(1, |seed| seed.parse().unwrap());
+    let seed = std::env::var("ORDER_SEED").map_or(3, |seed| seed.parse().unwrap());
     let services = two_instances(backend).await;
     let mut run = Run {
         backend,

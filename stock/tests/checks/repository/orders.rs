@@ -118,12 +118,13 @@ async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
     let order = Order::new(subject);
     order.done(lock_lines(&[(a, 1), (b, 2)])).await;
     order.expire(a).await;
-    // Only the lock of the whole order says that the client knows of the expiry.
-    let single = lock(c, 3).order(order.id.clone());
-    order.repository.change(single).await.expect("locked");
     for verb in [Verb::Reserve, Verb::Extend(seconds(60))] {
         assert_eq!(order.refused(verb).await.code(), "hold_expired");
     }
+    // A lock by any route and in any warehouse makes up for the expiry.
+    let single = lock(c, 3).order(order.id.clone());
+    order.repository.change(single).await.expect("locked");
+    order.done(Verb::Extend(seconds(60))).await;
     let again = order.request(lock_lines(&[(b, 1)]));
     let first = order
         .repository
@@ -135,7 +136,9 @@ async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
     assert_eq!((repeated.replayed, repeated.records), (true, first.records));
     assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_expired");
     order.done(lock_lines(&[(c, 1)])).await;
-    assert_eq!(levels_of(&order.done(Verb::Reserve).await), [(6, 0, 4)]);
+    assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_expired");
+    order.done(lock_lines(&[(c, 2)])).await;
+    assert_eq!(levels_of(&order.done(Verb::Reserve).await), [(4, 0, 6)]);
 
     let cancelled = Order::new(subject);
     cancelled.done(lock_lines(&[(a, 1), (b, 2)])).await;

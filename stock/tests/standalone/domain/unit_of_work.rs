@@ -283,3 +283,26 @@ fn one_unit_of_work_applies_twenty_thousand_requests() {
 
     assert_eq!(entries, 20_000);
 }
+
+/// Locks a unit for an order, lets `damage` tamper with the work, and asks for its changeset.
+fn finish_after(damage: impl FnOnce(&mut UnitOfWork)) {
+    let mut work = Shelf::new().unit_of_work();
+    let lock = change(0, Operation::Lock, 1).order(order(1));
+    work.apply_or_replay(&Request::one(lock)).unwrap();
+    damage(&mut work);
+    work.into_changeset();
+}
+
+#[cfg(debug_assertions)]
+#[test]
+fn a_changeset_that_disagrees_with_itself_is_never_saved() {
+    crate::support::own_process::own_process!();
+    let message = |damage: fn(&mut UnitOfWork)| {
+        let panic = std::panic::catch_unwind(|| finish_after(damage)).unwrap_err();
+        *panic.downcast::<String>().unwrap()
+    };
+    finish_after(|_| ());
+    assert!(message(|work| work.put_row(row(0, 9), None)).contains("must rise"));
+    fail::cfg("held-sums-not-moved", "return").unwrap();
+    assert!(message(|_| ()).contains("must move with its holds"));
+}

@@ -394,3 +394,16 @@ async fn available_in_an_insufficient_stock_error_excludes_the_units_to_keep() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_return_for_an_unknown_order_advises_add_instead_of_a_lock() {
+    let running = shop().await;
+    let lines = json!({"lines": [{"sku": "MUG", "quantity": 1}]});
+    let answer = order(&running.client, "return", lines).await;
+    answer.is_problem(409, "hold_not_found");
+    let detail = answer.body["detail"].as_str().unwrap();
+    assert!(
+        detail.contains("use `add`") && !detail.contains("lock"),
+        "{detail}"
+    );
+}

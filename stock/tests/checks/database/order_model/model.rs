@@ -92,7 +92,9 @@ impl Model {
         }
         self.check_limits(id, lines)?;
         let holds = &mut self.order(id).holds;
-        holds.values_mut().for_each(|hold| hold.lapsed = false);
+        for hold in holds.values_mut() {
+            hold.lapsed &= hold.lost > 0;
+        }
         let lost = holds.iter().map(|(key, hold)| (*key, hold.lost));
         Ok(lost.filter(|(_, units)| *units > 0).collect())
     }
@@ -127,7 +129,7 @@ impl Model {
     pub(super) fn move_all(&mut self, id: u64, verb: &'static str) -> Result<(), Refused> {
         let holds = self.order(id).holds.clone();
         let has_lapsed = holds.values().any(|hold| hold.lapsed);
-        if verb == "reserve" && has_lapsed {
+        if verb == "reserve" && holds.values().any(|hold| hold.lost > 0) {
             return Err("hold_expired");
         }
         if holds.values().all(|hold| hold.movable(verb) == 0) {
@@ -366,7 +368,8 @@ impl Hold {
         if verb != "return" {
             self.ended_by_expiry = verb == "expire" && self.reserved == 0;
         }
-        self.lapsed = verb == "expire" || (self.lapsed && verb != "lock");
+        let is_closed_with_losses = self.locked + self.reserved == 0 && self.lost > 0;
+        self.lapsed = verb == "expire" || is_closed_with_losses || (self.lapsed && verb != "lock");
         self.time = self.time.filter(|_| self.locked > 0);
     }
 }

@@ -109,7 +109,8 @@ fn request_cursor(
     headers: &HeaderMap,
     query: &ChangesQuery,
 ) -> Result<Option<ChangeCursor>, Problem> {
-    let (name, text) = match (headers.get("last-event-id"), &query.after) {
+    let last_event = headers.get("last-event-id").filter(|id| !id.is_empty());
+    let (name, text) = match (last_event, &query.after) {
         (Some(header), _) => ("Last-Event-ID", header.to_str().unwrap_or_default()),
         (None, Some(after)) => ("after", after.as_str()),
         (None, None) => return Ok(None),

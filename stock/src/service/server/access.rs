@@ -76,6 +76,7 @@ pub(in crate::service) fn cors_layer(origins: &[HeaderValue]) -> CorsLayer {
             name.clone(),
             HeaderName::from_static("last-event-id"),
             HeaderName::from_static("traceparent"),
+            HeaderName::from_static("tracestate"),
         ])
         .expose_headers([RETRY_AFTER, name, id_in_response, replayed, cache])
 }

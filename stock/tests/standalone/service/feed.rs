@@ -75,7 +75,7 @@ async fn the_feed_returns_json_unless_the_accept_header_prefers_an_event_stream(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cors_allows_the_last_event_id_and_traceparent_headers() {
+async fn cors_allows_the_last_event_id_and_trace_headers() {
     let origin = "https://shop.example";
     let running = Running::with(|settings| {
         settings.origins = vec![origin.parse().unwrap()];
@@ -89,7 +89,23 @@ async fn cors_allows_the_last_event_id_and_traceparent_headers() {
         .header("access-control-request-headers", "last-event-id");
     let answer = preflight.send().await.unwrap();
     let allowed = &answer.headers()["access-control-allow-headers"];
-    for header in ["last-event-id", "traceparent"] {
+    for header in ["last-event-id", "traceparent", "tracestate"] {
         assert!(allowed.to_str().unwrap().contains(header), "{allowed:?}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_empty_last_event_id_leaves_the_cursor_of_the_url_in_force() {
+    let running = Running::start().await;
+    let head = running.client.get("/v1/changes").await.ok();
+    running.client.make(1, 5).await;
+    let path = format!(
+        "/v1/changes?after={}",
+        head["next_cursor"].as_str().unwrap()
+    );
+    let request = running.client.ask(Method::GET, &path);
+    let answer = request.header("last-event-id", "").send().await.unwrap();
+    assert_eq!(answer.status(), 200);
+    let list: serde_json::Value = answer.json().await.unwrap();
+    assert_eq!(list["items"].as_array().unwrap().len(), 1);
 }

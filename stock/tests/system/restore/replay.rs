@@ -290,3 +290,25 @@ mod containers {
         assert_replay_reaches_every_server(&group, 0).await;
     }
 }
+
+#[tokio::test]
+async fn the_copier_leaves_no_empty_folder_while_its_program_fails_or_is_missing() {
+    let server = SqlServer::builder()
+        .arg("--log-bin=binlog")
+        .start()
+        .await
+        .unwrap();
+    let operator = Operator::of(&server);
+    for program in [
+        "mysqlbinlog() { echo tried; false; }",
+        "mysqlbinlog() { echo tried; no-such-program; }",
+    ] {
+        let twice = "sleep() { [ $((rounds += 1)) -le 2 ]; }";
+        let copier = block("--stop-never");
+        let said = operator
+            .run(&format!("{program}\n{twice}\n{copier}\nls"))
+            .await;
+        assert_eq!(said, "tried\ntried\n");
+    }
+    assert!(Document::read(MANUAL).text.contains("`mariadb-binlog`"));
+}

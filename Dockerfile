@@ -18,6 +18,8 @@ WORKDIR /var/lib/stock
 EXPOSE 8080
 # Other machines can connect to this address, so the service does not start without STOCK_API_TOKEN or STOCK_TOKENS.
 ENV STOCK_BIND=0.0.0.0:8080
+# A default database would be deleted with the container.
+ENV STOCK_CREATE_DEFAULT_DATABASE=off
 HEALTHCHECK --interval=5s --timeout=4s --retries=12 CMD ["stock", "health"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["stock"]

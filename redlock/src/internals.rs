@@ -6,7 +6,10 @@ pub use crate::manager::votes::Votes;
 #[cfg(feature = "tls-no-provider")]
 pub use crate::node::redis::TlsFiles;
 #[cfg(feature = "redis")]
-pub use crate::node::redis::{has_tls, mask_argument, mask_urls, script, split_urls};
+pub use crate::node::redis::{
+    address_and_database, has_tls, hide_secret_arguments, is_plain, may_be_secret, script,
+    shown_url, split_urls, without_login,
+};
 #[cfg(feature = "internals")]
 pub use crate::node::suite::{ask, conformance};
 pub use crate::node::{
@@ -14,6 +17,6 @@ pub use crate::node::{
 };
 pub use crate::protocol::fencing::{ChosenToken, granted_token, raised_counter};
 pub use crate::protocol::limits::{CONNECT_GRACE_PERIOD, DEFAULT_REMEMBER_TOKENS, DEFAULT_TTL};
-pub use crate::protocol::lock_value::holder_in_words;
+pub use crate::protocol::lock_value::{holder_in_words, host_name};
 pub use crate::protocol::quorum::{Tally, VoteOutcome, quorum};
 pub use crate::protocol::resource::Claim;

@@ -23,8 +23,8 @@
 //! which the key `product_stock:generation` contains, and so does an instance that notices the
 //! loss. From then on records have the keys
 //! `product_stock:g{generation}:{variant_id}:{warehouse_id}`, so that no older record is found.
-//! Every read and write compares the generation. So Redis must be a single server, not a Redis
-//! Cluster.
+//! Every read and write compares the generation and [the owner](crate::redis_owner). So Redis must
+//! be a single server, not a Redis Cluster.
 
 mod bulk;
 mod cached;
@@ -48,9 +48,6 @@ use crate::redis_address::RedisAddress;
 pub struct Settings {
     /// The Redis that all instances share. By default there is none.
     pub redis: Option<RedisAddress>,
-    /// The name of the database. If it is set, the cache warns when this Redis holds the records
-    /// of another database.
-    pub database: Option<String>,
     /// How many records are kept in this process. The default is 100,000.
     pub capacity: u64,
     /// How long a record is kept. The default is 300 seconds.
@@ -69,7 +66,6 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             redis: None,
-            database: None,
             capacity: 100_000,
             ttl: Duration::from_secs(300),
             ttl_without_redis: Duration::from_millis(500),

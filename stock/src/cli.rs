@@ -25,11 +25,10 @@ use std::process::ExitCode;
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use redlock::internals::hide_secret_arguments;
 
 use crate::error_chain::chain;
-use crate::settings::{
-    ServiceSettings, Settings, SettingsError, Tokens, without_unusable_variables,
-};
+use crate::settings::{ServiceSettings, Settings, SettingsError, without_unusable_variables};
 
 /// Silences sqlx's warnings, because it would warn every time a query waits for a busy row.
 const DEFAULT_LOG_FILTER: &str = "warn,sqlx=error,redlock=error";
@@ -52,6 +51,17 @@ const FREE_TEXT_VARIABLES: [&str; 5] = [
     "REDIS_PASSWORD",
     "STOCK_TLS_CERT",
     "STOCK_TLS_KEY",
+];
+
+const SECRET_FLAGS: [&str; 8] = [
+    "--api-token",
+    "--database-password",
+    "--database-url",
+    "--from",
+    "--redis-host",
+    "--redis-password",
+    "--redlock-nodes",
+    "--tokens",
 ];
 
 /// Printed at the end of `stock --help`.
@@ -87,7 +97,7 @@ enum Command {
     Check(check::Check),
     #[command(mut_args = show_only_settings(&["database-url"]))]
     Backup(backup::Backup),
-    #[command(mut_args = show_only_settings(&["database-url"]))]
+    #[command(mut_args = show_only_settings(&["database-url", "redis"]))]
     Restore(backup::Restore),
     #[command(mut_args = show_only_settings(&["database-url", "database-password"]))]
     Copy(copy::CopyDatabase),
@@ -172,30 +182,17 @@ pub async fn main() -> ExitCode {
     }
 }
 
-/// Prints the error in clap's format and exits. Masks any argument that might be a token or a URL
-/// with a password.
+/// Prints the error in clap's format and exits. Hides any argument that may be a secret.
 fn exit_with_usage_error(error: &clap::Error) -> ! {
     if let Some(message) = explain_carriage_return_error(&Cli::command(), error) {
         logging::report_error(&message);
         std::process::exit(USAGE_EXIT_STATUS.into());
     }
     let plain = error.to_string();
-    let shown = match error.get(ContextKind::InvalidArg).map(ToString::to_string) {
-        Some(text) if error.kind() == ErrorKind::UnknownArgument => {
-            redlock::internals::mask_argument(&plain, &text)
-        }
-        _ => plain.clone(),
-    };
-    let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
-    let masked = words
-        .filter(|word| word.contains('@') || Tokens::may_appear_in(word))
-        .fold(shown, |text, word| {
-            let value = word
-                .strip_prefix("--")
-                .and_then(|flag| flag.split_once('='))
-                .map_or(&*word, |(_, value)| value);
-            text.replace(value, "***")
-        });
+    let quoted = error.context().map(|(_, value)| value.to_string());
+    let arguments = std::env::args_os().skip(1);
+    let arguments = Vec::from_iter(arguments.map(|word| word.to_string_lossy().into_owned()));
+    let masked = hide_secret_arguments(plain.clone(), quoted, &arguments, &SECRET_FLAGS);
     if error.use_stderr() && logging::is_log_format_json() {
         logging::report_error(masked.trim_end());
         std::process::exit(error.exit_code());

@@ -25,7 +25,7 @@ use tokio::task::JoinHandle;
 pub use self::config::Mode;
 pub(crate) use self::local_node::LocalNode;
 pub use self::lock_nodes::lock_nodes;
-pub(crate) use self::lock_nodes::{Locks, check_node_urls};
+pub(crate) use self::lock_nodes::{Locks, check_node_urls, parsed_lock_nodes};
 
 use self::background::BackgroundJobs;
 pub(crate) use self::config::{Config, LockSource};
@@ -88,17 +88,16 @@ impl Instance {
     }
 
     async fn from_store(config: &Config, store: Arc<Store>, locks: Locks) -> anyhow::Result<Self> {
-        // The store has no identity while two database hosts accept writes, because it then uses
+        // While two database hosts accept writes, the store uses
         // neither. A long-running service can wait until only one does, so it postpones the startup
         // checks in `prepare_database`. A one-off command runs them now, and fails at once.
-        let is_postponed = config.has_background_jobs && store.database_identity().is_none();
+        let is_postponed = config.has_background_jobs && !store.has_chosen_host();
         if !is_postponed {
             prepare_database(config, &store).await?;
         }
         let uncached = UncachedRepository::open(config, &store, &locks).await?;
         let cache_settings = cache::Settings {
             redis: config.redis.clone(),
-            database: store.database_identity(),
             capacity: config.cache_capacity,
             ..cache::Settings::default()
         };

@@ -90,6 +90,7 @@ mod metrics;
 mod pinned_tls;
 mod redis;
 pub mod redis_address;
+mod redis_owner;
 mod repository;
 #[cfg(feature = "service")]
 mod service;

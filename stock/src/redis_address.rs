@@ -1,8 +1,10 @@
 //! The address of a Redis.
 
 use std::fmt;
+use std::net::Ipv6Addr;
 
 use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo, RedisConnectionInfo, RedisResult};
+use redlock::internals::is_plain;
 
 /// A Redis that instances share, for the cache and for resident records. Neither `Debug` nor
 /// `Display` shows the password.
@@ -23,10 +25,13 @@ pub struct RedisAddress {
 /// Whether `host` is just a host name or an IP address. Users sometimes enter a whole URL, whose
 /// password would then show up in messages.
 pub(crate) fn is_bare_host(host: &str) -> bool {
-    let has_several_words = host.trim().contains(char::is_whitespace);
-    !host.contains(['/', '@', ' ', '=', '"'])
-        && !has_several_words
-        && host.matches(':').count() != 1
+    let host = host.trim();
+    let address = host
+        .split('%')
+        .next()
+        .unwrap_or(host)
+        .trim_matches(['[', ']']);
+    !host.contains('/') && (is_plain(host, "") || address.parse::<Ipv6Addr>().is_ok())
 }
 
 impl IntoConnectionInfo for RedisAddress {
@@ -53,7 +58,12 @@ impl IntoConnectionInfo for RedisAddress {
 
 impl fmt::Display for RedisAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}/{}", self.host, self.port, self.db)
+        let host = if is_bare_host(&self.host) {
+            &self.host
+        } else {
+            "***"
+        };
+        write!(f, "{host}:{}/{}", self.port, self.db)
     }
 }
 

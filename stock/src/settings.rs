@@ -1,8 +1,8 @@
 //! All settings. Each is a flag and an environment variable.
 //!
 //! Values that may contain a password are passed through clap unvalidated, because clap quotes
-//! invalid values in its errors. [`Settings::check`] checks them after parsing, and masks them in
-//! its own errors.
+//! invalid values in its errors. [`Settings::check`] checks them after parsing, and leaves them out
+//! of its own errors.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -31,11 +31,13 @@ pub use self::service::ServiceSettings;
 pub use self::tokens::Tokens;
 pub(crate) use self::tokens::{Scope, Token};
 pub use self::values::RepositoryKind;
+#[cfg(feature = "service")]
+pub(crate) use self::values::file_parser;
 pub(crate) use self::values::{LogFormat, Secret, TlsFiles};
 pub(crate) use self::values::{number_parser, parse_address, parse_repository, seconds_parser};
 pub(crate) use self::warm_list::{WarmEntry, WarmList};
 use redlock::RestartGuard;
-use redlock::internals::{mask_urls, split_urls};
+use redlock::internals::split_urls;
 
 use self::values::{
     parse_age_of_at_least_an_hour, parse_choice, parse_host, parse_origin, parse_restart_guard,
@@ -59,6 +61,10 @@ pub struct Settings {
     /// parameters ssl-mode, ssl-ca, ssl-cert and ssl-key [default: sqlite:stock.db]
     #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
     pub database_url: Option<Secret>,
+    /// Whether to create sqlite:stock.db if DATABASE_URL is not set: on or off. The container
+    /// image turns it off, because the file would be deleted with the container
+    #[arg(long, env = "STOCK_CREATE_DEFAULT_DATABASE", default_value = "on", value_parser = parse_switch, action = ArgAction::Set)]
+    pub create_default_database: bool,
     /// Database password, not percent-encoded. Overrides the one in DATABASE_URL
     #[arg(long, env = "DATABASE_PASSWORD", hide_env_values = true)]
     pub database_password: Option<Secret>,
@@ -178,17 +184,19 @@ pub struct Settings {
 impl Settings {
     /// Checks the values that clap has not checked.
     pub fn check(&self) -> Result<(), SettingsError> {
-        self.database()?;
+        if self.database_url.is_some() {
+            self.database()?;
+        }
         self.nodes()?;
         self.redis()?;
         let token = self.api_token.as_ref().map_or("-", Secret::reveal);
         if token.ends_with('\r') {
             let reason = "the token ends with a carriage return (\\r), as in a Windows line ending";
-            return Err(SettingsError::new("STOCK_API_TOKEN", "***", reason));
+            return Err(SettingsError::hidden("STOCK_API_TOKEN", reason));
         }
         if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
             let reason = "expected visible ASCII characters, without spaces";
-            return Err(SettingsError::new("STOCK_API_TOKEN", "***", reason));
+            return Err(SettingsError::hidden("STOCK_API_TOKEN", reason));
         }
         self.tls().map(|_| ())
     }
@@ -205,9 +213,17 @@ impl Settings {
             .as_ref()
             .map_or(DEFAULT_DATABASE, Secret::reveal);
         let url: DatabaseUrl = url.parse().map_err(|error: InvalidDatabaseUrl| {
-            let reason = format!("{}; expected {ALLOWED}", error.reason);
-            SettingsError::new("DATABASE_URL", error.shown, reason)
+            SettingsError::hidden(
+                "DATABASE_URL",
+                format!("{}; expected {ALLOWED}", error.reason),
+            )
         })?;
+        let is_missing = matches!(&url, DatabaseUrl::Sqlite(file) if !file.path.exists());
+        if is_missing && self.database_url.is_none() && !self.create_default_database {
+            let reason = "set it to a server, or to a file on a volume, such as \
+                sqlite:/var/lib/stock/stock.db with `--volume stock:/var/lib/stock`";
+            return Err(SettingsError::not_set("DATABASE_URL", reason));
+        }
         Ok(match &self.database_password {
             Some(password) => url.password(password.reveal()),
             None => url,
@@ -221,11 +237,13 @@ impl Settings {
             return Ok(Vec::new());
         };
         let nodes: Vec<String> = split_urls(urls).into_iter().map(str::to_owned).collect();
-        if nodes.iter().any(String::is_empty) {
-            return Err(SettingsError::of_nodes(
-                &nodes,
-                "the list has a comma without a URL",
-            ));
+        if let Some(index) = nodes.iter().position(String::is_empty) {
+            let reason = format!(
+                "entry {} is empty, so the list has a comma without a URL; expected \
+                 redis://host:port,redis://host:port, with rediss for TLS",
+                index + 1
+            );
+            return Err(SettingsError::hidden("REDLOCK_NODES", reason));
         }
         Ok(nodes)
     }
@@ -238,7 +256,7 @@ impl Settings {
         if !is_bare_host(host) {
             let reason =
                 "expected only a name or an address; set REDIS_PORT and REDIS_PASSWORD separately";
-            return Err(SettingsError::new("REDIS_HOST", mask_urls(host), reason));
+            return Err(SettingsError::hidden("REDIS_HOST", reason));
         }
         let password = self
             .redis_password
@@ -291,7 +309,7 @@ impl Settings {
     }
 }
 
-/// A setting that is missing, or whose value cannot be used. Passwords in it are masked.
+/// A setting that is missing, or whose value cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum SettingsError {
@@ -304,6 +322,11 @@ pub enum SettingsError {
     Invalid {
         variable: &'static str,
         value: String,
+        reason: String,
+    },
+    #[error("{variable} cannot be used: {reason}")]
+    Hidden {
+        variable: &'static str,
         reason: String,
     },
 }
@@ -322,12 +345,16 @@ impl SettingsError {
         }
     }
 
-    /// An error about the lock nodes. Shows no passwords.
-    pub fn of_nodes(nodes: &[String], reason: impl fmt::Display) -> Self {
-        let reason = format!(
-            "{reason}. A list has the form redis://host:port,redis://host:port, with rediss for TLS"
-        );
-        Self::new("REDLOCK_NODES", mask_urls(&nodes.join(",")), reason)
+    /// An error about a value that may be a secret.
+    pub fn hidden(variable: &'static str, reason: impl Into<String>) -> Self {
+        let reason = reason.into();
+        Self::Hidden { variable, reason }
+    }
+
+    /// An error about a missing value.
+    pub fn not_set(variable: &'static str, reason: impl Into<String>) -> Self {
+        let reason = reason.into();
+        Self::NotSet { variable, reason }
     }
 }
 

@@ -19,3 +19,4 @@ mod restore;
 mod rows_read;
 mod schemathesis;
 mod slow_clients;
+mod write_ahead_log;

@@ -55,7 +55,7 @@ const STOCK: CrateLayers = CrateLayers {
         &["cache"],
         &["repository"],
         &["engine"],
-        &["pinned_tls"],
+        &["pinned_tls", "redis_owner"],
         &["settings"],
         &["store"],
         &["metrics", "redis_address", "redis"],

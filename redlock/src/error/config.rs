@@ -32,9 +32,10 @@ pub enum ConfigError {
         node: String,
     },
     /// A URL could not be parsed.
-    #[error("lock node `{url}` is not a valid URL: {reason}")]
+    #[error("invalid lock node {url}: {reason}")]
     InvalidUrl {
-        /// The URL, without its password.
+        /// Which URL it is, such as `URL 2 of 3`. Its text is left out, because it may be a
+        /// secret.
         url: String,
         /// What is wrong with it, and what is allowed.
         reason: String,
@@ -104,4 +105,16 @@ pub enum ConfigError {
         /// What is wrong with it, and what is allowed.
         reason: String,
     },
+}
+
+impl ConfigError {
+    /// Makes the error for an invalid URL name its position in a list of `count` nodes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn at_index(mut self, index: usize, count: usize) -> Self {
+        if let Self::InvalidUrl { url, .. } = &mut self {
+            *url = format!("URL {} of {count}", index + 1);
+        }
+        self
+    }
 }

@@ -266,7 +266,10 @@ impl Builder {
     pub fn build(self) -> Result<Redlock, ConfigError> {
         let limits = self.limits;
         let guard = self.restart_guard;
-        let nodes: Box<[Arc<dyn Node>]> = self.nodes.into_iter().collect::<Result<_, _>>()?;
+        let count = self.nodes.len();
+        let nodes = self.nodes.into_iter().enumerate();
+        let nodes = nodes.map(|(index, node)| node.map_err(|error| error.at_index(index, count)));
+        let nodes: Box<[Arc<dyn Node>]> = nodes.collect::<Result<_, _>>()?;
         check_nodes(&nodes, guard)?;
         limits.validate()?;
         if self.max_hold == Some(Duration::ZERO) {

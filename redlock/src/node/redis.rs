@@ -44,7 +44,10 @@ use self::threads::BlockingThreads;
 #[cfg(feature = "tls-no-provider")]
 pub use self::tls::TlsFiles;
 use self::url::{NodeName, UrlKind};
-pub use self::url::{has_tls, mask_argument, mask_urls, split_urls};
+pub use self::url::{
+    address_and_database, has_tls, hide_secret_arguments, is_plain, may_be_secret, shown_url,
+    split_urls, without_login,
+};
 use crate::clock::Clock;
 use crate::error::{Cause, ConfigError, NodeError};
 use crate::node::connection::{ConnectProgress, ConnectStep, Connection, Transport};
@@ -135,10 +138,10 @@ impl RedisNode {
         certificates: &redis::TlsCertificates,
         files: TlsFiles,
     ) -> Result<Self, ConfigError> {
-        let name = Self::open(url)?.name().to_owned();
+        Self::open(url)?;
         if !has_tls(url) {
             return Err(ConfigError::InvalidUrl {
-                url: name,
+                url: "URL".to_owned(),
                 reason: "certificates need a URL that starts with rediss://, rediss+cluster:// or \
                     rediss+sentinel://"
                     .to_owned(),

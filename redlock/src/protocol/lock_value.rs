@@ -39,6 +39,12 @@ pub(crate) fn new_lock_value(owner: &str, random: [u8; 20]) -> String {
 
 /// Returns the owner that names this process: `host:pid`.
 pub(crate) fn default_owner() -> String {
+    format!("{}:{}", host_name(), std::process::id())
+}
+
+/// Returns the name of this machine, in at most 100 visible ASCII characters.
+#[must_use]
+pub fn host_name() -> String {
     #[cfg(unix)]
     let host = rustix::system::uname()
         .nodename()
@@ -46,12 +52,10 @@ pub(crate) fn default_owner() -> String {
         .into_owned();
     #[cfg(not(unix))]
     let host = std::env::var("COMPUTERNAME").unwrap_or_else(|_| "host".to_owned());
-    let host: String = host
-        .chars()
+    host.chars()
         .filter(char::is_ascii_graphic)
         .take(100)
-        .collect();
-    format!("{host}:{}", std::process::id())
+        .collect()
 }
 
 /// If `owner` is too long or would make values hard to read, returns it formatted for an error

@@ -36,7 +36,7 @@ fn a_url_parameter_for_another_database_is_rejected_with_two_suggested_fixes() {
 fn a_url_parameter_for_tls_is_rejected_with_a_hint_to_use_rediss() {
     for parameter in ["ssl=true", "ssl=True", "ssl=1", "SSL=yes", "tls=true"] {
         let error = rejection(&format!("redis://:secret@host:7000?{parameter}"));
-        assert!(error.contains("write rediss://host:7000"), "{error}");
+        assert!(error.contains("start the URL with rediss://"), "{error}");
     }
 }
 
@@ -84,13 +84,16 @@ fn nodes_with_masked_names_are_still_told_apart() {
             "{error}"
         );
     }
-    for url in ["unix:///my app/redis.socket", "unix:///a=b/r.sock"] {
-        assert_eq!(RedisNode::open(url).unwrap().name(), url);
+    for url in ["unix:///my%20app/redis.socket", "unix:///a-b/r_1.sock"] {
+        assert_eq!(
+            RedisNode::open(url).unwrap().name(),
+            url.replace("%20", " ")
+        );
     }
 }
 
 #[test]
-fn unknown_url_parameters_are_accepted_with_a_warning_that_names_them() {
+fn unknown_url_parameters_are_accepted_with_a_warning_that_gives_their_positions() {
     for (url, words) in [
         (
             "redis://a?timeout=1 redis://b",
@@ -98,17 +101,20 @@ fn unknown_url_parameters_are_accepted_with_a_warning_that_names_them() {
         ),
         (
             "redis://host?socket_timeout=5&family=6",
-            "`socket_timeout`, `family`",
+            "(number 1, number 2)",
         ),
         (
             "redis://host?sslmode=require",
             "plain text; for TLS, write rediss://",
         ),
         ("redis://host?username=me", "redis://user:password@host"),
-        ("redis://host?db=five", "`db`"),
-        ("redis://host?password=secret", "`password`"),
-        ("rediss://host?ssl_cert_reqs=none", "`ssl_cert_reqs`"),
-        ("unix:///run/redis.sock?ssl=true", "`ssl`"),
+        ("redis://host?db=five", "(number 1)"),
+        (
+            "redis://host?password=secret",
+            "put the login before the host",
+        ),
+        ("rediss://host?ssl_cert_reqs=none", "(number 1); drop them"),
+        ("unix:///run/redis.sock?ssl=true", "(number 1)"),
         ("redis://host?master_name=locks", "write redis+sentinel://"),
     ] {
         let warning = warning(url).unwrap_or_default();
@@ -123,7 +129,7 @@ fn an_ignored_url_parameter_is_logged_once_as_a_warning() {
     builder.build().unwrap();
     let lines = logs::about("ignored.invalid");
     assert!(
-        matches!(&lines[..], [(tracing::Level::WARN, line)] if line.contains("socket_timeout")),
+        matches!(&lines[..], [(tracing::Level::WARN, line)] if line.contains("are ignored")),
         "{lines:?}"
     );
 }
@@ -145,19 +151,19 @@ fn url_formats_of_other_clients_are_rejected_with_the_supported_format() {
         ("redis://a:1;redis://b:2", "redis://a,redis://b"),
         (
             "host:6380,password=KEY,ssl=True",
-            "write rediss://:***@host:6380 ",
+            "write rediss://:PASSWORD@HOST:PORT",
         ),
         (
             "host, user=me, password=KEY, defaultDatabase=3",
-            "write redis://USER:***@host:6379/3 ",
+            "any user before the colon and any /DATABASE",
         ),
         (
             "a:1,password=A,ssl=True,b:2,password=B,ssl=True",
             "for each independent node",
         ),
         ("REDIS_URL='rediss://host'", "without quotes"),
-        ("a:1 redis://b:2", "redis://a,redis://b"),
-        ("host,ssl=true", "write rediss://host:6380"),
+        ("a:1 redis://b:2", "separated by commas"),
+        ("host,ssl=true", "write rediss://"),
         ("a:1,b:2,ssl=true", "rediss+cluster://"),
         ("a:1,serviceName=locks,password=KEY", "redis+sentinel://"),
     ] {
@@ -242,7 +248,7 @@ fn messages_about_urls_of_other_clients_never_show_the_password() {
 
 #[tokio::test]
 async fn redlock_run_rejects_a_db_or_ssl_url_parameter_as_a_usage_error() {
-    for (parameter, words) in [("db=5", "`/5`"), ("ssl=true", "rediss://127.0.0.1:1")] {
+    for (parameter, words) in [("db=5", "`/5`"), ("ssl=true", "rediss://")] {
         let url = format!("redis://:{}@127.0.0.1:1?{parameter}", ENDS.concat());
         let said = output_without_passwords(&["run", "job", "--", "true"], Some(&url), &[64]).await;
         assert!(said.contains(words), "{said}");

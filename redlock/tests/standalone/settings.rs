@@ -49,9 +49,9 @@ fn a_duplicate_node_is_rejected_even_with_a_different_user() {
 }
 
 #[test]
-fn the_error_for_an_invalid_url_shows_the_url_without_its_password() {
+fn the_error_for_an_invalid_url_gives_its_position_instead_of_its_text() {
     let error = refusal(Redlock::builder().nodes(["redis://me:s3cret@host:port"]));
-    assert!(matches!(&error, ConfigError::InvalidUrl { url, .. } if url.contains("host:port")));
+    assert!(matches!(&error, ConfigError::InvalidUrl { url, .. } if url == "URL 1 of 1"));
     assert!(
         !format!("{error} {error:?}").contains("s3cret"),
         "{error:?}"

@@ -1,6 +1,5 @@
 //! The URLs of a cluster and of Sentinels: their names, their mistakes, and their passwords.
 
-use redlock::internals::mask_urls;
 use redlock::{Node as _, RedisNode, Redlock};
 
 use crate::support::secrets::ENDS;
@@ -8,7 +7,7 @@ use crate::support::unguarded;
 
 #[test]
 fn each_url_of_a_list_becomes_one_node_whose_name_omits_the_credentials() {
-    let list = "redis+cluster://me:p,w@a,b:7000, [::1]/0,\
+    let list = "redis+cluster://me:p,w@a,b:7000,\n  [::1]/0,\
         REDISS+Sentinel://:pw@c,d:1/Locks/2?sentinel_password=p,w#insecure,redis://e";
     let redlock = unguarded().nodes([list]).build().unwrap();
     let names: Vec<_> = redlock.node_status().into_iter().map(|it| it.0).collect();
@@ -49,7 +48,7 @@ fn an_invalid_cluster_or_sentinel_url_is_rejected_with_the_expected_format() {
         ("sentinel://a", "the name of the service is missing"),
         ("sentinel://a/locks,b/locks", "the database"),
         ("sentinel://a/locks/-1", "the database"),
-        ("sentinel://a/locks?db=1", "the parameter `db` is unknown"),
+        ("sentinel://a/locks?db=1", "parameter 1 is unknown"),
         ("sentinel://a/locks?sentinel_password", "`name=value`"),
         ("sentinel://a/locks?sentinel_password=p&w=", "`&` as %26"),
         ("sentinel://a/locks?sentinel_password=p@w", "`@` as %40"),
@@ -107,11 +106,7 @@ fn a_password_anywhere_in_a_cluster_or_sentinel_url_is_never_shown() {
                     Ok(node) => format!("{} {node:?}", node.name()),
                     Err(error) => format!("{error} {error:?}"),
                 };
-                let shown = format!(
-                    "{shown} {:?} {}",
-                    unguarded().nodes([&url]),
-                    mask_urls(&url)
-                );
+                let shown = format!("{shown} {:?}", unguarded().nodes([&url]));
                 assert!(
                     !shown.contains(start) && !shown.contains(end),
                     "{url}: {shown}"
@@ -119,4 +114,55 @@ fn a_password_anywhere_in_a_cluster_or_sentinel_url_is_never_shown() {
             }
         }
     }
+}
+
+/// Every character that can stand in a password, at every place, with and without user and
+/// host.
+#[test]
+fn no_part_of_a_password_is_shown_however_the_url_is_spelled() {
+    let marks = "/?#@%:,;=&+ []\\\"'<>{}|^`$!*()~ä\t";
+    for mark in marks.chars() {
+        let password = format!("qqq{mark}wwwwww{mark}");
+        for place in [
+            "@host:6379/0",
+            "@host",
+            "@host:port",
+            "@",
+            "@host/x?protocol=resp3",
+            "",
+        ] {
+            for start in [
+                "redis://me:",
+                "redis://:",
+                "rediss://me:",
+                "redis:",
+                "me:",
+                ":",
+                "unix:///run/x?pass=",
+            ] {
+                let url = format!("{start}{password}{place}");
+                let shown = match RedisNode::open(&url) {
+                    Ok(node) => format!("{} {node:?}", node.name()),
+                    Err(error) => format!("{error} {error:?}"),
+                };
+                assert!(
+                    !shown.contains("qqq") && !shown.contains("wwwwww"),
+                    "{url}: {shown}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_servers_echo_loses_the_user_and_the_password() {
+    let shown = |text| redlock::internals::without_login(text, Some("app"), Some("s3cret"));
+    assert_eq!(
+        shown("ERR 'app' cannot apply s3cret"),
+        "ERR '***' cannot apply ***"
+    );
+    assert_eq!(
+        shown("NOPERM User other has no permissions to run 'eval'"),
+        "NOPERM this user has no permissions to run 'eval'"
+    );
 }

@@ -49,7 +49,7 @@ impl Cached {
     /// Panics if it is called outside a Tokio runtime.
     #[must_use]
     pub fn new(inner: Arc<dyn StockRepository>, settings: &Settings) -> Self {
-        let shared = Arc::new(Shared::new(settings));
+        let shared = Arc::new(Shared::new(settings, inner.store().clone()));
         let task = settings.redis.clone().map(|address| {
             let task = redis_task::run(shared.clone(), address, settings.clone());
             Arc::new(AbortOnDropHandle::new(tokio::spawn(task)))

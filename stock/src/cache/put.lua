@@ -1,17 +1,18 @@
 -- Writes records unless Redis has newer ones, and removes those whose version is unknown.
 -- Tells all instances of each change.
 --
--- KEYS: the generation, then each record
--- ARGV: the generation that the instance knows, the channel, and nine values for each record:
+-- KEYS: the generation, the owner, then each record
+-- ARGV: the known generation and owner, the channel, and nine values for each record:
 --   its message, its time to live in ms, and its seven fields. Without a version they are ''.
 -- A time to live of 0 removes the record at once.
--- Returns how many records were older than those in Redis, or -1 if there is another generation.
+-- Returns how many records were older than those in Redis, or -1 for another generation or owner.
 
 if (tonumber(redis.call('GET', KEYS[1])) or 0) ~= tonumber(ARGV[1]) then return -1 end
+if redis.call('GET', KEYS[2]) ~= ARGV[2] then return -1 end
 
 local older = 0
-for index = 2, #KEYS do
-  local key, first = KEYS[index], 3 + 9 * (index - 2)
+for index = 3, #KEYS do
+  local key, first = KEYS[index], 4 + 9 * (index - 3)
   local message, ttl, id, product, stock, available, locked, reserved, version =
     unpack(ARGV, first, first + 8)
   -- A table is an error: the key is not a hash.
@@ -26,7 +27,7 @@ for index = 2, #KEYS do
         'version', version)
       redis.call('PEXPIRE', key, ttl)
     end
-    if held ~= version then redis.call('PUBLISH', ARGV[2], message) end
+    if held ~= version then redis.call('PUBLISH', ARGV[3], message) end
   end
 end
 return older

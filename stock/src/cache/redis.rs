@@ -1,8 +1,8 @@
 //! The cache level in Redis: records as hashes, read and written in batches, and removed after a
 //! database was restored.
 
-use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
@@ -12,9 +12,11 @@ use redis::{IntoConnectionInfo as _, RedisResult, Script, Value};
 use super::Settings;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::redis::connection::{Connection, GENERATION_KEY, OWNING_DATABASE_IDENTITY_KEY};
+use crate::redis::connection::{CACHE_OWNER_KEY, Connection, GENERATION_KEY};
 use crate::redis::record::{self, CacheMessage, RECORD_FIELDS, cache_channel_name};
 use crate::redis_address::RedisAddress;
+use crate::redis_owner::{Ownership, Purpose};
+use crate::store::Store;
 
 static PUT_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("put.lua")));
 static HEARTBEAT_SCRIPT: LazyLock<Script> =
@@ -47,16 +49,18 @@ pub(super) struct RedisLevel {
     connection: RwLock<Option<MultiplexedConnection>>,
     /// The largest generation that this instance knows.
     generation: AtomicU64,
+    pub(super) ownership: Ownership,
     read_timeout: Duration,
     /// The channel for messages between instances.
     pub(super) channel: String,
 }
 
 impl RedisLevel {
-    pub(super) fn new(settings: &Settings) -> Self {
+    pub(super) fn new(settings: &Settings, store: Arc<Store>) -> Self {
         Self {
             connection: RwLock::new(None),
             generation: AtomicU64::new(0),
+            ownership: Ownership::new(store, Purpose::Cache),
             read_timeout: settings.read_timeout,
             channel: cache_channel_name(
                 settings
@@ -77,28 +81,32 @@ impl RedisLevel {
         self.generation.fetch_max(generation, Ordering::SeqCst) < generation
     }
 
-    /// Reads the current generation and these records from Redis. Returns `None` if Redis does not
-    /// respond in time, after which reads skip Redis until the next heartbeat succeeds.
+    /// Reads the current generation and these records from Redis. Returns `None` if Redis has
+    /// another owner or does not respond in time. After a timeout, reads skip Redis until the
+    /// next heartbeat succeeds.
     pub(super) async fn read(&self, keys: &[StockKey]) -> Option<(u64, Vec<Option<StockRecord>>)> {
         let mut connection = self.connection.read().clone()?;
         let generation = self.generation.load(Ordering::SeqCst);
         let mut pipeline = redis::pipe();
-        pipeline.get(GENERATION_KEY);
         for &key in keys {
             pipeline
                 .cmd("HMGET")
                 .arg(record_key(generation, key))
                 .arg(&RECORD_FIELDS);
         }
+        // Read these last, so that a change of owner during the reads is noticed.
+        pipeline.mget(&[GENERATION_KEY, CACHE_OWNER_KEY]);
         let responses = pipeline.query_async::<Vec<Value>>(&mut connection);
         let Ok(Ok(responses)) = tokio::time::timeout(self.read_timeout, responses).await else {
             self.set_connection(None);
             return None;
         };
-        let (stored, records) = responses.split_first()?;
-        let stored = redis::from_redis_value_ref::<Option<u64>>(stored)
-            .ok()?
-            .unwrap_or_default();
+        let (last, records) = responses.split_last()?;
+        let (stored, owner): (Option<u64>, u64) = redis::from_redis_value_ref(last).ok()?;
+        if owner != self.ownership.token() {
+            return None;
+        }
+        let stored = stored.unwrap_or_default();
         let record = |(&key, values): (&StockKey, &Value)| match values {
             Value::Array(values) if stored == generation => record::parse_record(key, values),
             _ => None,
@@ -107,8 +115,8 @@ impl RedisLevel {
     }
 
     /// Writes records, or removes those whose version is unknown. Returns how many were skipped
-    /// because Redis has a newer version. Returns `None` without writing anything if Redis is on a
-    /// different generation.
+    /// because Redis has a newer version. Returns `None` without writing anything if Redis has
+    /// another generation or owner.
     pub(super) async fn write_if_same_generation(
         &self,
         connection: &mut MultiplexedConnection,
@@ -116,8 +124,10 @@ impl RedisLevel {
     ) -> RedisResult<Option<u64>> {
         let generation = self.generation.load(Ordering::SeqCst);
         let now = Instant::now();
-        let mut call = PUT_SCRIPT.key(GENERATION_KEY);
-        call.arg(generation).arg(&self.channel);
+        let mut call = PUT_SCRIPT.key(&[GENERATION_KEY, CACHE_OWNER_KEY]);
+        call.arg(generation)
+            .arg(self.ownership.token())
+            .arg(&self.channel);
         for &PendingWrite {
             key,
             record,
@@ -160,6 +170,9 @@ impl RedisLevel {
         &self,
         connection: &mut MultiplexedConnection,
     ) -> RedisResult<u64> {
+        if !self.ownership.renew(connection).await? {
+            return Err(self.ownership.refusal());
+        }
         HEARTBEAT_SCRIPT
             .key(GENERATION_KEY)
             .arg(self.generation.load(Ordering::SeqCst))
@@ -185,12 +198,9 @@ pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
     .await?
     .commands;
     let mut pipeline = redis::pipe();
-    pipeline
-        .atomic()
-        .cmd("INCR")
-        .arg(GENERATION_KEY)
-        .del(OWNING_DATABASE_IDENTITY_KEY)
-        .ignore();
+    pipeline.atomic().cmd("INCR").arg(GENERATION_KEY);
+    // The token 0 tells the first owner that the cache needs no further clearing.
+    pipeline.set_nx(CACHE_OWNER_KEY, 0).ignore();
     pipeline
         .publish(
             cache_channel_name(address.db.into()),

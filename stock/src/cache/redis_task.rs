@@ -67,8 +67,13 @@ async fn run_session(
         }
     };
     let mut connection = Connection::open(info, BACKGROUND_RESPONSE_TIMEOUT, on_message).await?;
-    if let Some(database) = &settings.database {
-        connection.warn_of_other_database(database).await;
+    if !shared
+        .redis
+        .ownership
+        .acquire(&mut connection.commands)
+        .await?
+    {
+        return Err(shared.redis.ownership.refusal());
     }
     connection.commands.subscribe(&shared.redis.channel).await?;
     tokio::select! {

@@ -1,5 +1,6 @@
 //! The state shared between a cache's callers and its Redis task.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use metrics::{Counter, counter, gauge};
@@ -15,6 +16,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::redis::record::CacheMessage;
 use crate::repository::Level;
+use crate::store::Store;
 
 /// What the cache and its Redis task share.
 pub(super) struct Shared {
@@ -36,10 +38,10 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    pub(super) fn new(settings: &Settings) -> Self {
+    pub(super) fn new(settings: &Settings, store: Arc<Store>) -> Self {
         Self {
             local: LocalLevel::new(settings),
-            redis: RedisLevel::new(settings),
+            redis: RedisLevel::new(settings, store),
             has_redis: settings.redis.is_some(),
             pending: PendingWrites::new(settings.ttl),
             dropped_writes: AtomicU64::new(0),

@@ -13,15 +13,16 @@ use super::command_inventory::SHARED_CACHE_TIMEOUT;
 use super::output::print_line;
 use super::show_only_settings;
 use crate::cache::{self, Cached, Warmed};
-use crate::instance::{check_node_urls, lock_nodes};
+use crate::instance::{check_node_urls, lock_nodes, parsed_lock_nodes};
 use crate::redis_address::RedisAddress;
 use crate::repository::Engine;
 use crate::settings::{SettingValue, Settings, SettingsError, WarmEntry, WarmList, setting_values};
+use crate::store::url::shown_path;
 use crate::store::{self, DatabaseUrl, Store};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
-    /// Clears every instance's cache. Add --restored after restoring the database.
+    /// Clears every instance's cache. Add --restored after restoring MySQL or MariaDB.
     #[command(mut_args = show_only_settings(&["database-url", "database-password", "no-migrate", "redis"]))]
     Clear(Clear),
     /// Loads records into the shared Redis.
@@ -85,20 +86,11 @@ impl Cache {
                 return Ok(());
             }
         }
-        let missing = || SettingsError::NotSet {
-            variable: "REDIS_HOST",
-            reason: "expected the host name of the shared cache".into(),
-        };
+        let missing =
+            || SettingsError::not_set("REDIS_HOST", "expected the host name of the shared cache");
         let address = address.ok_or_else(missing)?;
         match self {
-            Self::Clear(_) => {
-                let (generation, removed) = cache::clear(&address)
-                    .await
-                    .with_context(|| address.to_string())?;
-                print_line(format_args!(
-                    "{removed} records removed from the cache, generation {generation} begins"
-                ))?;
-            }
+            Self::Clear(_) => clear_shared_cache(&address).await?,
             Self::Warm(Warm { records, .. }) => {
                 let list = if records.is_empty() {
                     settings.warm_list()?
@@ -118,6 +110,14 @@ impl Cache {
         }
         Ok(())
     }
+}
+
+pub(super) async fn clear_shared_cache(address: &RedisAddress) -> anyhow::Result<()> {
+    let cleared = cache::clear(address).await;
+    let (generation, removed) = cleared.with_context(|| address.to_string())?;
+    print_line(format_args!(
+        "{removed} records removed from the cache, generation {generation} begins"
+    ))
 }
 
 async fn invalidate_change_feed_cursors(settings: &Settings) -> anyhow::Result<()> {
@@ -157,7 +157,7 @@ async fn warm_cache(
     let cache = Cached::new(Arc::new(Engine::row_lock(store.clone())), &cache_settings);
     anyhow::ensure!(
         cache.connected(SHARED_CACHE_TIMEOUT).await,
-        "{address} does not respond"
+        "{address} does not respond, or another database is using it"
     );
     let warmed = cache
         .warm_list(list)
@@ -183,11 +183,10 @@ impl Locks {
         // Look at the variable itself, because the settings treat an empty one as unset.
         let is_set = settings.redlock_nodes.is_some() || env::var_os("REDLOCK_NODES").is_some();
         if !is_file && !is_set {
-            return Err(SettingsError::NotSet {
-                variable: "REDLOCK_NODES",
-                reason: "expected the URLs of the new lock nodes, or an empty value for none"
-                    .into(),
-            }
+            return Err(SettingsError::not_set(
+                "REDLOCK_NODES",
+                "expected the URLs of the new lock nodes, or an empty value for none",
+            )
             .into());
         }
         if !nodes.is_empty() {
@@ -195,10 +194,15 @@ impl Locks {
             check_node_urls(&nodes, settings.redlock_restart_guard)?;
         }
         let (url, store) = open_existing_store(settings).await?;
+        let adopted = lock_nodes(&nodes);
         store
-            .adopt_lock_nodes(&lock_nodes(&nodes))
+            .adopt_lock_nodes(&adopted)
             .await
             .with_context(|| url.to_string())?;
+        // Ignore a failure, because the first instance records the same.
+        let _ = store
+            .note_parsed_lock_nodes(&adopted, &parsed_lock_nodes(&nodes))
+            .await;
         store.close().await;
         match nodes.len() {
             0 => print_line(format_args!(
@@ -269,7 +273,7 @@ pub(super) async fn open_existing_store(
     {
         anyhow::bail!(
             "{} does not exist; set DATABASE_URL, or run `stock migrate` to create it",
-            file.path.display()
+            shown_path(&file.path)
         );
     }
     open_store(settings).await

@@ -1,13 +1,17 @@
 //! `stock backup` and `stock restore`, for SQLite.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Args;
 
+use super::admin::clear_shared_cache;
+use super::on_heap;
 use super::output::print_line;
-use crate::settings::{Settings, SettingsError};
-use crate::store::{DatabaseUrl, backup};
+use super::signals::{Signals, unless_interrupted};
+use crate::settings::{Settings, SettingsError, file_parser};
+use crate::store::url::{SqliteUrl, shown_path};
+use crate::store::{self, DatabaseUrl, backup};
 
 /// Copies a SQLite database to a new file, even while the service is running.
 ///
@@ -16,6 +20,7 @@ use crate::store::{DatabaseUrl, backup};
 #[derive(Debug, Args)]
 pub(crate) struct Backup {
     /// The file to create, which must not exist yet.
+    #[arg(value_parser = file_parser())]
     file: PathBuf,
     #[command(flatten)]
     pub(crate) settings: Settings,
@@ -24,10 +29,11 @@ pub(crate) struct Backup {
 /// Replaces a SQLite database with a backup. Stop all instances first.
 ///
 /// Checks the backup before changing anything, and keeps the replaced database next to the restored
-/// one.
+/// one. Invalidates all change feed cursors and the shared cache.
 #[derive(Debug, Args)]
 pub(crate) struct Restore {
     /// A file created by `stock backup`.
+    #[arg(value_parser = file_parser())]
     file: PathBuf,
     #[command(flatten)]
     pub(crate) settings: Settings,
@@ -36,11 +42,14 @@ pub(crate) struct Restore {
 impl Backup {
     pub(crate) async fn run(&self) -> anyhow::Result<()> {
         let path = sqlite_file(&self.settings)?;
-        let database = path.display();
+        let database = shown_path(&path);
         let file = self.file.display();
-        let records = backup::write_backup(&path, &self.file)
-            .await
-            .with_context(|| format!("cannot back up {database} to {file}"))?;
+        let records = unless_interrupted(
+            &mut Signals::listen()?,
+            backup::write_backup(&path, &self.file),
+        )
+        .await
+        .with_context(|| format!("cannot back up {database} to {file}"))?;
         print_line(format_args!(
             "{database} is backed up to {file}; records: {records}"
         ))?;
@@ -51,9 +60,10 @@ impl Backup {
 impl Restore {
     pub(crate) async fn run(&self) -> anyhow::Result<()> {
         let path = sqlite_file(&self.settings)?;
-        let database = path.display();
+        let database = shown_path(&path);
         let file = self.file.display();
-        let restored = backup::restore(&self.file, &path)
+        let restore = on_heap(|| backup::restore(&self.file, &path, mark_as_restored));
+        let restored = unless_interrupted(&mut Signals::listen()?, restore)
             .await
             .with_context(|| format!("cannot restore {database} from {file}"))?;
         print_line(format_args!(
@@ -61,14 +71,19 @@ impl Restore {
             restored.records
         ))?;
         if let Some(replaced) = restored.replaced {
+            let shown = shown_path(&replaced.with_extension(""));
+            let suffix = replaced.extension().unwrap_or_default().display();
             print_line(format_args!(
-                "the replaced database is kept as {}",
-                replaced.display()
+                "the replaced database is kept as {shown}.{suffix}"
             ))?;
         }
-        if self.settings.redis_host.is_some() {
+        print_line("consumers of the change feed will get 410, and must start over")?;
+        if let Some(address) = self.settings.redis()? {
+            if let Err(error) = clear_shared_cache(&address).await {
+                tracing::warn!("{error:#}; the first instance to reach it will clear the cache");
+            }
             print_line(
-                "Redis still has newer records: if you use resident, write its waiting orders with \
+                "if you use resident, Redis still has newer records: write its waiting orders with \
                  `stock reconcile`, and only then empty the Redis database (see docs/backup.md)",
             )?;
         }
@@ -76,11 +91,22 @@ impl Restore {
             "units that were sold after the backup are on sale again: hold back customers and \
              payment notifications until you have resent the lost requests (see docs/backup.md)",
         )?;
-        print_line(
-            "before you start an instance, run `stock cache clear --restored` and `stock check`",
-        )?;
-        Ok(())
+        print_line("before you start an instance, run `stock check`")
     }
+}
+
+/// Invalidates the feed's cursors, and the records in any shared cache. The backup may come from an
+/// older version, so it is migrated first.
+async fn mark_as_restored(copy: &Path) -> anyhow::Result<()> {
+    let store = store::open(&DatabaseUrl::Sqlite(SqliteUrl::new(copy))).await?;
+    let marked = async {
+        store.migrate().await?;
+        store.invalidate_cursors().await?;
+        store.replace_redis_token().await.map(drop)
+    };
+    let marked = marked.await;
+    store.close().await;
+    Ok(marked?)
 }
 
 fn sqlite_file(settings: &Settings) -> Result<PathBuf, SettingsError> {

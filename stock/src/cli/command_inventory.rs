@@ -25,10 +25,12 @@ pub(super) const SHARED_CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Like [`open`], but for read-only commands. Fails if the tables are from an older version,
 /// instead of migrating them.
 pub(super) async fn open_read_only(settings: &Settings) -> anyhow::Result<Inventory> {
-    let config = Config {
-        migrates: false,
-        ..command_config(settings)?
-    };
+    let mut config = command_config(settings)?;
+    config.migrates = false;
+    // Do without the shared cache, because claiming it may write to the database.
+    config
+        .redis
+        .take_if(|_| config.repository != RepositoryKind::Resident);
     open_and_wait_for_write_back(&config).await
 }
 

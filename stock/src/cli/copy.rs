@@ -10,6 +10,7 @@ use super::output::print_line;
 use crate::failpoint;
 use crate::settings::{Settings, SettingsError};
 use crate::store::copy::{self, CopyProgress};
+use crate::store::url::shown_path;
 use crate::store::{self, DatabaseUrl, InvalidDatabaseUrl};
 
 /// Copies a SQLite database into the empty MySQL or MariaDB database at DATABASE_URL. Stop all
@@ -38,7 +39,7 @@ impl CopyDatabase {
         let bar = ProgressBar::no_length().with_style(style);
         let copied = copy::copy(&file, &store, &mut |progress| show_progress(progress, &bar)).await;
         bar.finish_and_clear();
-        let file = file.display();
+        let file = shown_path(&file);
         let rows = copied.with_context(|| format!("cannot copy {file} to {url}"))?;
         store.close().await;
         print_line(format_args!(
@@ -55,10 +56,10 @@ impl CopyDatabase {
                 let reason = format!("{expected}; copy a server with `mysqldump`");
                 Err(SettingsError::new("--from", server, reason))
             }
-            Err(InvalidDatabaseUrl { shown, reason, .. }) => {
-                let reason = format!("{reason}; {expected}");
-                Err(SettingsError::new("--from", shown, reason))
-            }
+            Err(InvalidDatabaseUrl { reason }) => Err(SettingsError::hidden(
+                "--from",
+                format!("{reason}; {expected}"),
+            )),
         }
     }
 

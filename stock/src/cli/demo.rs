@@ -43,9 +43,10 @@ use crate::instance::{Instance, Mode};
 use crate::metrics;
 use crate::service::{BoundListener, Service};
 use crate::settings::{
-    RepositoryKind, Secret, ServiceSettings, Settings, Tokens, number_parser, parse_repository,
-    seconds_parser,
+    RepositoryKind, Secret, ServiceSettings, Settings, SettingsError, Tokens, number_parser,
+    parse_repository, seconds_parser,
 };
+use crate::store::{self, DatabaseUrl};
 
 /// Simulates a flash sale and checks that nothing was oversold.
 ///
@@ -55,7 +56,7 @@ use crate::settings::{
 ///
 /// You do not need to install anything. If DATABASE_URL and REDLOCK_NODES are set, the demo uses
 /// that database and those lock nodes. It leaves up to 100 records and their orders in the
-/// database, with SKUs that start with DEMO-.
+/// database, with SKUs that start with DEMO-, and refuses a database with any other records.
 ///
 /// The exit status is 1 if the protected sale oversold or exceeded the per-customer limit, or if
 /// the database disagrees with what buyers were told.
@@ -110,13 +111,13 @@ impl Demo {
         let (service, instances) =
             opened.context("the demo was stopped before the sale started")??;
         // In a configured database, give the demo's SKUs a random prefix, so that they do not
-        // collide with real records or with the records of an earlier demo. A temporary database is
+        // collide with the records of an earlier demo. A temporary database is
         // empty, and needs no prefix.
         let prefix = match folder {
             Some(_) => String::new(),
             None => format!("DEMO-{:06X}-", rand::random_range(0..1_u32 << 24)),
         };
-        let screen = Screen::new();
+        let screen = Screen::new()?;
         let scenario = Scenario {
             demo: self,
             service: &service,
@@ -134,7 +135,7 @@ impl Demo {
         let instance = service.inventory().instance().clone();
         service.close().await;
         instance.close(CLOSE_TIMEOUT).await;
-        screen.set_status_line("");
+        screen.remove_status_line();
         let report = report?;
         // Keep each sentence on one line in a pipe or a file, so that `grep` finds it.
         let is_terminal = std::io::stdout().is_terminal();
@@ -157,12 +158,28 @@ impl Demo {
         settings: Settings,
     ) -> anyhow::Result<(Service, Arc<Instances>)> {
         metrics::install();
+        refuse_database_of_shop(&settings.database()?).await?;
         let listener = listen(settings.clone(), self.bind)?;
         let instance = Arc::new(Instance::open(&settings, Mode::Demo).await?);
         let service = listener.open(instance.clone(), Mode::Demo);
         let instances = Instances::open(settings, instance).await?;
         Ok((service, Arc::new(instances)))
     }
+}
+
+/// Fails if the database has records that no demo has created, because records cannot be deleted.
+async fn refuse_database_of_shop(url: &DatabaseUrl) -> anyhow::Result<()> {
+    let store = store::open(url)
+        .await
+        .with_context(|| format!("{url} cannot be opened"))?;
+    let is_shop = store.has_records_except_skus_like("DEMO-______-%").await;
+    store.close().await;
+    if is_shop.with_context(|| format!("cannot query {url}"))? {
+        let reason = "it has other records, and those of the demo could never be deleted from it; \
+            unset the variable, or name an empty database";
+        return Err(SettingsError::new("DATABASE_URL", url, reason).into());
+    }
+    Ok(())
 }
 
 /// Returns a token that Ctrl-C or SIGTERM cancels. A second signal exits the program immediately.

@@ -8,6 +8,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use super::command_inventory;
 use crate::files;
 use crate::settings::Settings;
+use crate::store::url::shown_path;
 
 /// Prints all records as CSV.
 ///
@@ -20,7 +21,7 @@ pub(crate) struct Export {
 
 pub(crate) async fn export(settings: &Settings) -> anyhow::Result<()> {
     if let Some(file) = command_inventory::missing_sqlite_file(settings)? {
-        anyhow::bail!("{} does not exist; set DATABASE_URL", file.display());
+        anyhow::bail!("{} does not exist; set DATABASE_URL", shown_path(&file));
     }
     let inventory = command_inventory::open_read_only(settings).await?;
     let bar = if io::stdout().is_terminal() {

@@ -13,11 +13,12 @@ use clap::Args;
 use encoding_rs::Encoding;
 
 use self::screen::Screen;
-use super::signals::Signals;
+use super::signals::{Signals, unless_interrupted};
 use super::{command_inventory, on_heap};
 use crate::files::{self, FirstPassFindings, Options, RereadableFile, StockFile, Verdict};
 use crate::inventory::Inventory;
-use crate::settings::{RepositoryKind, Secret, Settings};
+use crate::settings::{RepositoryKind, Secret, Settings, file_parser};
+use crate::store::DatabaseUrl;
 
 /// Creates and resets records from a CSV file, or adds a delivery. Without --apply, it only
 /// previews the changes.
@@ -29,6 +30,7 @@ use crate::settings::{RepositoryKind, Secret, Settings};
 #[derive(Debug, Args)]
 pub(crate) struct Import {
     /// The CSV file to import, or - for standard input.
+    #[arg(value_parser = file_parser())]
     file: PathBuf,
     /// Apply the changes.
     #[arg(long)]
@@ -94,6 +96,14 @@ impl Import {
         Ok(StockFile::new(source, &self.options)?)
     }
 
+    /// The configured database, even if a dry run uses a temporary file instead.
+    fn shown_database(&self, inventory: &Inventory) -> anyhow::Result<DatabaseUrl> {
+        Ok(match self.settings.database()? {
+            DatabaseUrl::MySql(_) => inventory.instance().store().url().clone(),
+            file @ DatabaseUrl::Sqlite(_) => file,
+        })
+    }
+
     fn file_name(&self) -> String {
         if self.file == Path::new("-") {
             return "standard input".into();
@@ -108,7 +118,7 @@ impl Import {
     ) -> anyhow::Result<ExitCode> {
         command_inventory::check_shared_cache_is_known(inventory, &self.settings).await?;
         let mut signals = Signals::listen()?;
-        let mut screen = Screen::new(file, &self.settings.database()?)?;
+        let mut screen = Screen::new(file, &self.shown_database(inventory)?)?;
         screen.is_partial = self.from_line > 1;
         let survey = on_heap(|| {
             FirstPassFindings::run(inventory, file, self.from_line, || screen.update_progress())
@@ -192,18 +202,6 @@ impl Import {
             0 => "stopped before the first row".into(),
             _ => format!("stopped after line {line}, the last applied one ({advice})"),
         }
-    }
-}
-
-/// Runs a read-only step, and cancels it if a signal arrives.
-async fn unless_interrupted<T>(
-    signals: &mut Signals,
-    step: impl Future<Output = anyhow::Result<T>>,
-) -> anyhow::Result<T> {
-    tokio::select! {
-        biased;
-        _ = signals.next() => anyhow::bail!("interrupted"),
-        result = step => result,
     }
 }
 

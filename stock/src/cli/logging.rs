@@ -1,9 +1,10 @@
 //! Writes log lines and fatal errors to standard error. With `STOCK_LOG_FORMAT=json`, each line is
 //! JSON.
 
-use std::io::IsTerminal as _;
+use std::io::stderr;
 use std::time::SystemTime;
 
+use anstream::{AutoStream, ColorChoice};
 use serde_json::json;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
@@ -28,9 +29,10 @@ pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsEr
              separated by commas";
         SettingsError::new("RUST_LOG", filter, reason)
     })?;
+    let colours = AutoStream::choice(&stderr());
     let lines = tracing_subscriber::fmt::layer()
-        .with_writer(std::io::stderr)
-        .with_ansi(stderr_obeys_escapes());
+        .with_writer(move || AutoStream::new(stderr(), colours))
+        .with_ansi(colours != ColorChoice::Never);
     let lines = match settings.log_format {
         LogFormat::Text => lines.boxed(),
         LogFormat::Json => {
@@ -43,12 +45,6 @@ pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsEr
         .with(filter)
         .init();
     Ok(())
-}
-
-/// Whether standard error is a terminal that obeys escape sequences. Asks a Windows console to do
-/// so, because the classic one would print them as text.
-pub(super) fn stderr_obeys_escapes() -> bool {
-    std::io::stderr().is_terminal() && anstyle_query::windows::enable_ansi_colors() != Some(false)
 }
 
 /// Prints an error in the configured log format, bypassing the log filter.

@@ -12,7 +12,8 @@ use super::show_only_settings;
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::instance::{Instance, Mode};
+use crate::instance::{Config, Instance, Mode};
+use crate::redis_owner::Purpose;
 use crate::repository::Resident;
 use crate::repository::resident::Reconciliation;
 use crate::settings::{RepositoryKind, Settings};
@@ -75,7 +76,7 @@ impl Residents {
 
     /// `stock residents …`.
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<ExitCode> {
-        let instance = open_instance(settings).await?;
+        let instance = open_instance(settings, Purpose::Resident).await?;
         let status = match self {
             Self::List { .. } => list(&instance).await,
             Self::Release { records, force, .. } => release(&instance, records, *force).await,
@@ -87,7 +88,7 @@ impl Residents {
 
 /// `stock reconcile`.
 pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
-    let instance = open_instance(settings).await?;
+    let instance = open_instance(settings, Purpose::Reconciliation).await?;
     let comparison = compare_redis_with_database(&instance).await;
     instance.close(WRITE_BACK_TIMEOUT).await;
     let Comparison {
@@ -258,12 +259,16 @@ async fn all_residents(instance: &Instance) -> anyhow::Result<Vec<StockRecord>> 
     }
 }
 
-async fn open_instance(settings: &Settings) -> anyhow::Result<Instance> {
+async fn open_instance(settings: &Settings, resident_purpose: Purpose) -> anyhow::Result<Instance> {
     let settings = Settings {
         repository: RepositoryKind::Resident,
         ..settings.clone()
     };
-    Instance::open(&settings, Mode::Service).await
+    let config = Config {
+        resident_purpose,
+        ..Config::from_settings(&settings, Mode::Service)?
+    };
+    Instance::open_with_config(&config).await
 }
 
 fn resident_repository(instance: &Instance) -> anyhow::Result<&Resident> {

@@ -16,6 +16,18 @@ pub(crate) struct Signals {
     interrupt: tokio::signal::windows::CtrlC,
 }
 
+/// Runs a step that is safe to cancel, and cancels it if a signal arrives.
+pub(super) async fn unless_interrupted<T>(
+    signals: &mut Signals,
+    step: impl Future<Output = anyhow::Result<T>>,
+) -> anyhow::Result<T> {
+    tokio::select! {
+        biased;
+        _ = signals.next() => anyhow::bail!("interrupted"),
+        result = step => result,
+    }
+}
+
 #[cfg(unix)]
 impl Signals {
     pub(crate) fn listen() -> io::Result<Self> {

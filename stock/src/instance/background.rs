@@ -62,7 +62,7 @@ impl BackgroundJobs {
     }
 
     async fn prepare_database_once_host_is_chosen(&self, store: &Store) {
-        while store.database_identity().is_none() {
+        while !store.has_chosen_host() {
             sleep(DATABASE_HOST_POLL_INTERVAL).await;
         }
         while let Err(error) = prepare_database(&self.config, store).await {

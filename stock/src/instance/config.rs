@@ -7,6 +7,7 @@ use redlock::{Redlock, RestartGuard};
 
 use crate::engine::LeaseQueuing;
 use crate::redis_address::RedisAddress;
+use crate::redis_owner::Purpose;
 use crate::settings::{RepositoryKind, Secret, Settings, SettingsError};
 use crate::store::DatabaseUrl;
 use crate::store::url::SqliteUrl;
@@ -27,6 +28,7 @@ pub(crate) struct Config {
     pub(crate) restart_guard: RestartGuard,
     pub(crate) redis: Option<RedisAddress>,
     pub(crate) resident_lag: Duration,
+    pub(crate) resident_purpose: Purpose,
     pub(crate) cache_capacity: u64,
     pub(crate) retention: Option<Duration>,
     pub(crate) request_timeout: Duration,
@@ -83,6 +85,7 @@ impl Default for Config {
             restart_guard: RestartGuard::MaxTtl,
             redis: None,
             resident_lag: Duration::ZERO,
+            resident_purpose: Purpose::Resident,
             cache_capacity: 100_000,
             retention: None,
             request_timeout: Duration::from_secs(30),
@@ -113,6 +116,7 @@ impl Config {
             restart_guard: settings.redlock_restart_guard,
             redis: settings.redis()?,
             resident_lag: settings.resident_lag,
+            resident_purpose: Purpose::Resident,
             cache_capacity: settings.cache_capacity,
             retention: settings.retention,
             request_timeout: settings.request_timeout,
@@ -125,10 +129,7 @@ impl Config {
         if config.is_resident_without_lock_nodes() {
             let reason =
                 "resident records need lock nodes, and in-process nodes are for SQLite only";
-            return Err(SettingsError::NotSet {
-                variable: "REDLOCK_NODES",
-                reason: reason.into(),
-            });
+            return Err(SettingsError::not_set("REDLOCK_NODES", reason));
         }
         Ok(config)
     }
@@ -154,11 +155,8 @@ impl Config {
 }
 
 pub(super) fn missing_redis_error() -> SettingsError {
-    let reason = "resident records (STOCK_REPOSITORY=resident) are kept in Redis".into();
-    SettingsError::NotSet {
-        variable: "REDIS_HOST",
-        reason,
-    }
+    let reason = "resident records (STOCK_REPOSITORY=resident) are kept in Redis";
+    SettingsError::not_set("REDIS_HOST", reason)
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use redlock::internals::address_and_database;
 use redlock::{Builder, ConfigError, Redlock, RestartGuard, SimNode};
 use url::Url;
 
@@ -158,16 +159,12 @@ fn build_with_restart_guard(
         restart_guard => restart_guard,
     };
     let built = builder.restart_guard(restart_guard).build();
-    built.map_err(|error| node_setting_error(urls, error))
+    built.map_err(node_setting_error)
 }
 
-/// Restates an error in terms of the settings, and names only the node that is at fault. `redlock`
-/// has already removed its password.
-fn node_setting_error(urls: &[String], error: ConfigError) -> SettingsError {
+/// Restates an error in terms of the settings, and names only the node that is at fault.
+fn node_setting_error(error: ConfigError) -> SettingsError {
     let (node, reason) = match error {
-        ConfigError::InvalidUrl { url, reason } => {
-            (url, format!("it is not a valid URL: {reason}"))
-        }
         ConfigError::DuplicateNode { second, .. } => {
             let reason = "this server is listed twice, so it would vote twice; list each server \
                 once, even if the URLs have different users or database numbers";
@@ -177,7 +174,7 @@ fn node_setting_error(urls: &[String], error: ConfigError) -> SettingsError {
             let reason = "its restarts cannot be detected; set REDLOCK_RESTART_GUARD=off";
             (node, reason.to_owned())
         }
-        error => return SettingsError::of_nodes(urls, error),
+        error => return SettingsError::hidden("REDLOCK_NODES", error.to_string()),
     };
     SettingsError::new("REDLOCK_NODES", node, reason)
 }
@@ -204,9 +201,24 @@ fn scheme_ends_with(url: &str, suffix: &str) -> bool {
     scheme.to_ascii_lowercase().ends_with(suffix)
 }
 
-/// Returns the value by which instances compare their lists of lock nodes. Passwords are removed,
-/// because they may differ. The compared value includes a lease time. It is always
-/// [`DEFAULT_LEASE_TTL`], so that instances with different values of `STOCK_LOCK_TTL` still match.
+/// Summarises the nodes themselves, however their URLs are written.
+pub(crate) fn parsed_lock_nodes(urls: &[String]) -> LockNodes {
+    summarise_parsed(urls, "")
+}
+
+/// `default_database` is the text for database 0.
+fn summarise_parsed(urls: &[String], default_database: &str) -> LockNodes {
+    let nodes = urls.iter().filter_map(|url| address_and_database(url));
+    let text = |(address, database)| match database {
+        0 => format!("{address}{default_database}"),
+        _ => format!("{address}/{database}"),
+    };
+    LockNodes::new(nodes.map(text), DEFAULT_LEASE_TTL)
+}
+
+/// Summarises the URLs as they are written, without their logins. Every release stores this form.
+/// Its lease time is always [`DEFAULT_LEASE_TTL`], so that instances with different values of
+/// `STOCK_LOCK_TTL` still match.
 pub fn lock_nodes(urls: &[String]) -> LockNodes {
     if urls.is_empty() {
         return LockNodes::new(["in-process"], DEFAULT_LEASE_TTL);
@@ -221,7 +233,7 @@ pub fn lock_nodes(urls: &[String]) -> LockNodes {
 /// Like [`lock_nodes`], in the other forms that a database may have stored for the same nodes. A
 /// space in a Sentinel's service can also be written as `%20`, and the form of version 0.1.3 still
 /// includes some cluster and Sentinel passwords.
-pub(super) fn lock_nodes_in_other_forms(urls: &[String]) -> [LockNodes; 3] {
+pub(super) fn lock_nodes_in_other_forms(urls: &[String]) -> [LockNodes; 5] {
     let respelled = |from, to| {
         let respell = |url: &String| {
             // The path starts after the third slash.
@@ -234,7 +246,13 @@ pub(super) fn lock_nodes_in_other_forms(urls: &[String]) -> [LockNodes; 3] {
         urls.iter().map(|url| strip_credentials(url)),
         DEFAULT_LEASE_TTL,
     );
-    [respelled(" ", "%20"), respelled("%20", " "), with_passwords]
+    [
+        respelled(" ", "%20"),
+        respelled("%20", " "),
+        with_passwords,
+        parsed_lock_nodes(urls),
+        summarise_parsed(urls, "/0"),
+    ]
 }
 
 /// Removes the credentials from a cluster or Sentinel URL. This is done by hand, because a URL with

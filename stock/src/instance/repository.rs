@@ -8,6 +8,7 @@ use anyhow::Context;
 use super::config::{Config, LockSource, missing_redis_error};
 use super::lock_nodes::Locks;
 use crate::error_chain::chain;
+use crate::redis_owner::Ownership;
 use crate::repository::resident::ResidentConfig;
 use crate::repository::{Engine, Resident, StockRepository};
 use crate::settings::RepositoryKind;
@@ -43,7 +44,10 @@ impl UncachedRepository {
             }
             (RepositoryKind::Resident, Some(address)) => {
                 let config = ResidentConfig {
-                    database: store.database_identity(),
+                    ownership: Some(Arc::new(Ownership::new(
+                        store.clone(),
+                        config.resident_purpose,
+                    ))),
                     lag: config.resident_lag,
                     ..ResidentConfig::new(address.clone())
                 };

@@ -4,7 +4,7 @@
 use anyhow::Context;
 
 use super::config::{Config, LockSource, Mode};
-use super::lock_nodes::{lock_nodes, lock_nodes_in_other_forms};
+use super::lock_nodes::{lock_nodes, lock_nodes_in_other_forms, parsed_lock_nodes};
 use crate::error_chain::chain;
 use crate::settings::{RepositoryKind, SettingsError};
 use crate::store::{DatabaseUrl, Store, StoreError};
@@ -96,7 +96,16 @@ async fn check_lock_nodes_match(
         Err(StoreError::ReadOnly(_)) => return Ok(()),
         agreed => agreed.with_context(|| format!("cannot query {database}"))?,
     };
+    let parsed = parsed_lock_nodes(nodes);
+    if matches!(
+        store.are_parsed_lock_nodes(&agreed, &parsed).await,
+        Ok(true)
+    ) {
+        return Ok(());
+    }
     if agreed == mine || lock_nodes_in_other_forms(nodes).contains(&agreed) {
+        // Ignore a failure, as on a read-only database, because the next start tries again.
+        let _ = store.note_parsed_lock_nodes(&agreed, &parsed).await;
         return Ok(());
     }
     let before = if agreed == lock_nodes(&[]) {
@@ -110,17 +119,8 @@ async fn check_lock_nodes_match(
          running instances one at a time"
     );
     Err(match nodes {
-        [] => SettingsError::NotSet {
-            variable: "REDLOCK_NODES",
-            reason,
-        }
-        .into(),
-        _ => SettingsError::new(
-            "REDLOCK_NODES",
-            redlock::internals::mask_urls(&nodes.join(",")),
-            reason,
-        )
-        .into(),
+        [] => SettingsError::not_set("REDLOCK_NODES", reason).into(),
+        _ => SettingsError::hidden("REDLOCK_NODES", reason).into(),
     })
 }
 

@@ -121,15 +121,12 @@ impl InventoryBuilder {
         if config.is_resident_without_redis() {
             return Err("the `resident` repository needs a Redis server; set `cache`".into());
         }
-        if let Some(redis) = config
+        if config
             .redis
             .as_ref()
-            .filter(|redis| !is_bare_host(&redis.host))
+            .is_some_and(|redis| !is_bare_host(&redis.host))
         {
-            let host = redlock::internals::mask_urls(&redis.host);
-            return Err(format!(
-                "the host of `cache` is `{host}`; expected only a name or an address"
-            ));
+            return Err("the host of `cache` must be only a name or an address".into());
         }
         if let connections @ ..2 = config.connections {
             return Err(format!(

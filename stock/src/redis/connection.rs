@@ -9,17 +9,20 @@ use redis::{
     AsyncConnectionConfig, Client, ConnectionInfo, ErrorKind, ProtocolVersion, PushInfo, PushKind,
     RedisError, RedisResult, Script, Value,
 };
+use redlock::internals::without_login;
 use tokio_util::sync::CancellationToken;
 
 use crate::error_chain::chain;
 
-/// The key that records which database the records in this Redis belong to. It identifies the
-/// database by its server or cluster.
-pub(crate) const OWNING_DATABASE_IDENTITY_KEY: &str = "product_stock:identity";
+/// The key that holds the token of the database whose records are cached in this Redis.
+pub(crate) const CACHE_OWNER_KEY: &str = "product_stock:owner";
 
 /// The key that holds the generation, which counts how often the cache was cleared. It never
 /// expires.
 pub(crate) const GENERATION_KEY: &str = "product_stock:generation";
+
+/// The stream of resident orders that the database does not have yet.
+pub(crate) const ORDERS_STREAM_KEY: &str = "product_stock:resident:orders";
 
 /// The pause after the first failure. It doubles with each further one.
 const FIRST_RECONNECT_DELAY: Duration = Duration::from_millis(100);
@@ -52,7 +55,7 @@ impl Connection {
         // Otherwise a command waits until the server has acknowledged the previous one.
         let tcp = info.tcp_settings().clone().set_nodelay(true);
         let info = info.clone().set_redis_settings(settings);
-        let client = Client::open(info.set_tcp_settings(tcp))?;
+        let client = Client::open(info.clone().set_tcp_settings(tcp))?;
         let end = CancellationToken::new();
         let ended = end.clone();
         let on_push = move |push: PushInfo| {
@@ -72,39 +75,10 @@ impl Connection {
         let commands = client
             .get_multiplexed_async_connection_with_config(&config)
             .await;
-        let mut commands = commands.map_err(explain_login_error)?;
+        let mut commands = commands
+            .map_err(|error| explain_login_error(error, info.redis_settings().password()))?;
         reject_cluster_or_sentinel(&mut commands).await?;
         Ok(Self { commands, end })
-    }
-
-    /// Warns if the records in this Redis belong to another database. If no database is recorded in
-    /// Redis yet, records this one.
-    pub(crate) async fn warn_of_other_database(&mut self, database: &str) {
-        // Strip the user from the database's address, because instances may log in to the same
-        // database as different users.
-        let database = database.rsplit('@').next().unwrap_or_default();
-        let mut pipeline = redis::pipe();
-        pipeline
-            .cmd("SET")
-            .arg(OWNING_DATABASE_IDENTITY_KEY)
-            .arg(database)
-            .arg("NX")
-            .ignore()
-            .cmd("GET")
-            .arg(OWNING_DATABASE_IDENTITY_KEY);
-        match pipeline.query_async::<(String,)>(&mut self.commands).await {
-            Ok((other,)) if other != database => tracing::warn!(
-                database,
-                other,
-                "this Redis holds the records of another database, so records of the two will get \
-                 mixed up; give each database its own REDIS_DB, or run `stock cache clear` if this \
-                 database has moved from the other server"
-            ),
-            Ok(_) => {}
-            Err(error) => {
-                tracing::debug!(error = %chain(&error), "cannot check which database this Redis belongs to");
-            }
-        }
     }
 }
 
@@ -132,7 +106,7 @@ async fn reject_cluster_or_sentinel(commands: &mut MultiplexedConnection) -> Red
 async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
     let script = Script::new("return 0");
     // These two keys are in different slots.
-    let mut call = script.key(OWNING_DATABASE_IDENTITY_KEY);
+    let mut call = script.key(CACHE_OWNER_KEY);
     match call.key(GENERATION_KEY).invoke_async::<()>(commands).await {
         Ok(()) => Ok(false),
         Err(error) if error.code().is_none() => Err(error),
@@ -143,17 +117,14 @@ async fn is_sharded(commands: &mut MultiplexedConnection) -> RedisResult<bool> {
     }
 }
 
-/// Names the setting to correct after a failed login. Also removes the command's arguments from the
-/// error, because a server echoes the arguments of an unknown command, and the login's arguments
-/// include the password.
-fn explain_login_error(error: RedisError) -> RedisError {
-    let echo = error
-        .detail()
-        .and_then(|detail| detail.split_once(", with args"));
-    let reason = match (error.code(), echo) {
-        (Some("NOAUTH"), _) => "the server needs a password; set REDIS_PASSWORD",
-        (Some("WRONGPASS"), _) => "REDIS_PASSWORD is wrong, or the default user is disabled",
-        (_, Some((rejection, _))) => rejection,
+/// Names the setting to correct after a failed login, and removes any echo of the password.
+fn explain_login_error(error: RedisError, password: Option<&str>) -> RedisError {
+    let detail = error.detail().unwrap_or_default();
+    let shown = without_login(detail, None, password);
+    let reason = match error.code() {
+        Some("NOAUTH") => "the server needs a password; set REDIS_PASSWORD",
+        Some("WRONGPASS") => "REDIS_PASSWORD is wrong, or the default user is disabled",
+        Some(_) if shown != detail => &shown,
         _ => return error,
     };
     (

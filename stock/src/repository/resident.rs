@@ -61,6 +61,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::RequestId;
 use crate::engine::{Job, JobResult};
+use crate::redis_owner::Ownership;
 use crate::repository::error::RepositoryError;
 use crate::store::Store;
 
@@ -71,9 +72,8 @@ pub(crate) use self::reconcile::Reconciliation;
 pub struct ResidentConfig {
     /// The Redis that takes the orders. It must not evict.
     pub redis: RedisResult<ConnectionInfo>,
-    /// The name of the database. The repository warns if this Redis has the records of another
-    /// one. By default there is no such check.
-    pub database: Option<String>,
+    /// Refuses a Redis that another database is using. By default there is no such check.
+    pub ownership: Option<Arc<Ownership>>,
     /// How many orders may wait to be written, of all instances together. More are rejected as
     /// [`RepositoryError::Overloaded`]. The default is one million, which takes some 300 MB of
     /// Redis.
@@ -99,7 +99,7 @@ impl ResidentConfig {
         let (lag, retry_timeout) = (Duration::ZERO, Duration::from_secs(10));
         Self {
             redis: redis.into_connection_info(),
-            database: None,
+            ownership: None,
             backlog: 1_000_000,
             lag,
             retry_timeout,
@@ -143,7 +143,7 @@ impl Resident {
         config: ResidentConfig,
     ) -> Result<Self, RepositoryError> {
         let redis = config.redis.map_err(redis::unavailable_error)?;
-        let redis = Arc::new(ResidentRedis::new(redis, config.database, config.backlog));
+        let redis = Arc::new(ResidentRedis::new(redis, config.ownership, config.backlog));
         redis.pending_order_count().await?;
         journal::migrate_to_database(&redis, &store).await?;
         let (batcher_store, batcher_redis) = (store.clone(), redis.clone());

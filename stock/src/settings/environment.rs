@@ -4,10 +4,12 @@ use std::ffi::OsStr;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
-use redlock::internals::mask_urls;
+use redlock::RedisNode;
+use redlock::internals::{shown_url, split_urls};
 
 use super::{DEFAULT_DATABASE, ServiceSettings, Settings, Tokens};
-use crate::store::url::mask;
+use crate::redis_address::is_bare_host;
+use crate::store::DatabaseUrl;
 
 /// Ignores variables without a usable value: empty ones, and those like `REDIS_PORT=tcp://…`, which
 /// Kubernetes sets for a service called `redis`. The defaults apply then.
@@ -94,9 +96,12 @@ pub(crate) fn setting_values(matches: &ArgMatches) -> Vec<SettingValue> {
             };
             let value = values.map(|value| match id {
                 "database_password" | "redis_password" | "api_token" => "***".to_owned(),
-                "database_url" | "redis_host" => mask(&value),
+                "database_url" => value
+                    .parse()
+                    .map_or("***".to_owned(), |url: DatabaseUrl| url.to_string()),
+                "redis_host" if !is_bare_host(&value) => "***".to_owned(),
                 "tokens" => Tokens::new(value).masked(),
-                "redlock_nodes" => mask_urls(&value),
+                "redlock_nodes" => shown_nodes(&value),
                 _ => value,
             });
             SettingValue {
@@ -120,6 +125,11 @@ pub(crate) fn setting_values(matches: &ArgMatches) -> Vec<SettingValue> {
         }
     }
     settings
+}
+
+fn shown_nodes(list: &str) -> String {
+    let shown = |url| RedisNode::open(url).map_or("(invalid URL)".to_owned(), |_| shown_url(url));
+    Vec::from_iter(split_urls(list).into_iter().map(shown)).join(",")
 }
 
 impl Settings {

@@ -146,7 +146,9 @@ fn an_invalid_setting_error_names_the_variable_the_value_and_the_allowed_values(
         ("STOCK_TLS_CERT", "cert.pem", "STOCK_TLS_KEY is not set"),
     ] {
         let message = with(variable, value).unwrap_err();
-        for part in [variable, value, allowed] {
+        let is_url = value.contains("://");
+        assert_eq!(message.contains(value), !is_url, "{message}");
+        for part in [variable, allowed] {
             assert!(message.contains(part), "{message} lacks {part}");
         }
     }

@@ -64,12 +64,6 @@ impl Tokens {
         entries.collect::<Vec<_>>().join(",")
     }
 
-    /// Whether `text` looks as if it contains a `SCOPE:TOKEN` entry.
-    pub(crate) fn may_appear_in(text: &str) -> bool {
-        let mut scopes = Scope::value_variants().iter();
-        scopes.any(|scope| text.contains(&format!("{scope}:")))
-    }
-
     pub(super) fn parse_list(&self) -> Result<Vec<Token>, SettingsError> {
         let entries = self.tokens.iter().flat_map(|list| list.reveal().split(','));
         (1..)
@@ -103,7 +97,7 @@ fn parse_entry(entry: &str) -> Result<Token, String> {
 }
 
 pub(super) fn entry_error(number: usize, reason: &str) -> SettingsError {
-    SettingsError::new(TOKENS_VARIABLE, "***", format!("entry {number} {reason}"))
+    SettingsError::hidden(TOKENS_VARIABLE, format!("entry {number} {reason}"))
 }
 
 #[cfg(test)]

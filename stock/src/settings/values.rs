@@ -144,6 +144,19 @@ pub(super) fn parse_age_of_at_least_an_hour(text: &str) -> Result<Duration, Stri
     age.ok_or_else(|| "expected an age of at least 1h, for example 90d".to_owned())
 }
 
+/// Parses the name of a file. Rejects a URL, whose password later messages would show.
+#[cfg(feature = "service")]
+pub(crate) fn file_parser() -> impl clap::builder::TypedValueParser<Value = PathBuf> {
+    use clap::builder::{PathBufValueParser, TypedValueParser as _};
+
+    PathBufValueParser::new().try_map(|path| {
+        let is_url = path.to_string_lossy().contains("://");
+        (!is_url)
+            .then_some(path)
+            .ok_or("expected a file, not a URL")
+    })
+}
+
 /// Parses on and off.
 pub(super) fn parse_switch(text: &str) -> Result<bool, String> {
     match text {

@@ -1,5 +1,8 @@
 //! Database errors, classified by what the caller can do about them.
 
+mod connecting;
+mod echo;
+
 use std::sync::Arc;
 
 use sqlx::error::{DatabaseError, Error as Driver};
@@ -7,15 +10,17 @@ use sqlx::migrate::MigrateError;
 use sqlx::mysql::MySqlDatabaseError;
 use sqlx::sqlite::SqliteError;
 
+use self::connecting::connection_problem;
+use self::echo::{Redacted, without_login_or_database};
 use crate::domain::code::Code;
 
-/// Why a call failed. No message contains a password.
+/// Why a call failed. No message contains a user or a password.
 ///
 /// Nothing has changed, except after [`StoreError::Unknown`].
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
     /// The server does not respond, or cannot work now. Try again later.
-    #[error("the database is unavailable{}", file_access_advice(.0))]
+    #[error("{}{}", problem(.0).unwrap_or("the database is unavailable"), file_access_advice(.0))]
     Unavailable(#[source] Arc<Driver>),
     /// The disk is full, or the part of it that the database may use.
     #[error("the database is full")]
@@ -73,8 +78,11 @@ pub enum StoreError {
         reason: String,
     },
     /// Any other error. A retry would fail again.
-    #[error("the database rejected the {}", if is_login_error(.0) { "login" } else { "statement" })]
+    #[error("{}", problem(.0).unwrap_or("the database rejected the statement"))]
     Other(#[source] Arc<Driver>),
+    /// The URL's TLS settings cannot be used, for this reason.
+    #[error("{0}")]
+    Tls(String),
     /// The server speaks the protocol of MySQL, but is another product.
     #[error("the database server {found} is not supported; use {needed}")]
     Unsupported {
@@ -102,7 +110,7 @@ impl StoreError {
             | Self::NewerSchema { .. }
             | Self::Migration(_) => Code::StoreSchema,
             Self::Damaged { .. } => Code::StoreDamaged,
-            Self::Other(_) => Code::StoreError,
+            Self::Other(_) | Self::Tls(_) => Code::StoreError,
         }
     }
 
@@ -110,24 +118,6 @@ impl StoreError {
     pub(super) fn read_only() -> Self {
         let reason = "the server is running with read_only = ON".to_owned();
         Self::ReadOnly(Arc::new(Driver::InvalidArgument(reason)))
-    }
-
-    /// Replaces a message of the server that repeats the database or a parameter of the URL.
-    pub(super) fn without_parts_of_url(self) -> Self {
-        let (Self::MissingDatabase(error) | Self::Other(error)) = &self else {
-            return self;
-        };
-        let (construct, reason): (ErrorConstructor, _) = match mysql_error_number(error) {
-            Some(1049) => (Self::MissingDatabase, "unknown database '***'"),
-            Some(1044) => (Self::Other, "this user has no access to database '***'"),
-            Some(1059 | 1102 | 1300) => (Self::Other, "incorrect database name '***'"),
-            Some(1064 | 1115 | 1273 | 1298) => {
-                (Self::Other, "incorrect charset, collation or time zone")
-            }
-            _ => return self,
-        };
-        let reason = format!("{reason}; check that no flag or setting follows the URL");
-        construct(Arc::new(Driver::InvalidArgument(reason)))
     }
 
     /// Whether a statement took longer than it was allowed to. Unlike after other conflicts, its
@@ -189,7 +179,7 @@ impl From<Driver> for StoreError {
             Driver::Database(reported) => classify(reported.as_ref()),
             _ => Self::Other,
         };
-        construct(Arc::new(error))
+        construct(Arc::new(without_login_or_database(error)))
     }
 }
 
@@ -221,11 +211,6 @@ const LOCK_TIMEOUT_ERROR: u16 = 1205;
 /// `ER_TABLEACCESS_DENIED_ERROR` and `ER_COLUMNACCESS_DENIED_ERROR`.
 const ACCESS_DENIED_ERRORS: [u16; 2] = [1142, 1143];
 
-/// The errors that reject a login: no access to the database (1044), wrong credentials (1045,
-/// 1698), a host that may not connect (1130), an expired password (1820, 1862), or a locked account
-/// (3118, 4151).
-const LOGIN_ERRORS: [u16; 8] = [1044, 1045, 1698, 1130, 1820, 1862, 3118, 4151];
-
 const SQLITE_READONLY: u32 = 8;
 const SQLITE_CANTOPEN: u32 = 14;
 
@@ -233,8 +218,8 @@ const SQLITE_CANTOPEN: u32 = 14;
 pub(crate) const SQLITE_ACCESS_ADVICE: &str =
     "this user must be able to write the SQLite file, its folder, and any -wal and -shm files";
 
-fn is_login_error(error: &Driver) -> bool {
-    mysql_error_number(error).is_some_and(|number| LOGIN_ERRORS.contains(&number))
+fn problem(error: &Driver) -> Option<&'static str> {
+    connection_problem(error, mysql_error_number(error))
 }
 
 /// Returns the advice, in parentheses, if SQLite cannot write or open its files.
@@ -253,9 +238,10 @@ fn sqlite_result_code(reported: &(dyn DatabaseError + 'static)) -> Option<u32> {
 }
 
 /// The server's error number, if the error comes from MySQL or MariaDB.
-fn mysql_error_number(error: &Driver) -> Option<u16> {
+pub(super) fn mysql_error_number(error: &Driver) -> Option<u16> {
     let response = error.as_database_error()?;
-    Some(response.try_downcast_ref::<MySqlDatabaseError>()?.number())
+    let original = response.try_downcast_ref().map(MySqlDatabaseError::number);
+    original.or_else(|| Some(response.try_downcast_ref::<Redacted>()?.number))
 }
 
 fn classify(reported: &(dyn DatabaseError + 'static)) -> ErrorConstructor {

@@ -14,6 +14,8 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use sha2::{Digest as _, Sha256};
+
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
 use super::round_trip::RoundTrip;
@@ -37,6 +39,12 @@ const LAST_LIST_FACT: &str = "list:";
 
 #[cfg(feature = "service")]
 const SELECT_FACTS_WITH_VALUE: Sql = Sql::portable("SELECT name FROM stock_facts WHERE number = ?");
+
+/// See [`crate::redis_owner`].
+const REDIS_TOKEN_FACT: &str = "redis_token";
+
+/// The [place](Store::place) of the instance that stored the token.
+const REDIS_TOKEN_PLACE_FACT: &str = "redis_token_place";
 
 const SHOP_NUMBER_FACT: &str = "shop";
 
@@ -66,22 +74,66 @@ impl Store {
     /// How long the database remembers that an instance has a shared cache.
     pub(crate) const SHARED_CACHE_NOTE_TTL: Duration = Duration::from_secs(600);
 
+    pub(super) async fn fact(&self, name: &'static str) -> Result<Option<u64>, StoreError> {
+        Ok(self
+            .query_rows(select_fact(name), parse_number)
+            .await?
+            .pop())
+    }
+
+    pub(super) async fn set_fact(&self, name: &str, number: u64) -> Result<(), StoreError> {
+        self.execute_in_transaction(upsert_fact(name, number))
+            .await
+            .map(drop)
+    }
+
+    /// A digest of where this instance runs, and of where it has found the database.
+    pub(crate) fn place(&self) -> u64 {
+        digest(&[
+            &redlock::internals::host_name(),
+            &self.location().to_string(),
+        ])
+    }
+
+    /// Returns the token for Redis. Replaces one from another place, because this database may be a
+    /// copy. A needless replacement costs only a handover.
+    pub(crate) async fn redis_token_for_this_place(&self) -> Result<u64, StoreError> {
+        let place = self.place();
+        if self.fact(REDIS_TOKEN_PLACE_FACT).await? == Some(place) {
+            return self.redis_token_except(None).await;
+        }
+        let token = self.replace_redis_token().await?;
+        self.set_fact(REDIS_TOKEN_PLACE_FACT, place).await?;
+        Ok(token)
+    }
+
+    /// Returns the token for Redis, after replacing one that is missing or `unwanted`.
+    pub(crate) async fn redis_token_except(
+        &self,
+        unwanted: Option<u64>,
+    ) -> Result<u64, StoreError> {
+        match self.fact(REDIS_TOKEN_FACT).await? {
+            Some(token) if Some(token) != unwanted => Ok(token),
+            _ => self.replace_redis_token().await,
+        }
+    }
+
+    pub(crate) async fn replace_redis_token(&self) -> Result<u64, StoreError> {
+        let token = rand::random_range(1..=MAX_INTEGER);
+        self.set_fact(REDIS_TOKEN_FACT, token).await?;
+        Ok(token)
+    }
+
     /// Records that this instance uses a shared cache, along with the current time.
     pub(crate) async fn note_shared_cache_in_use(&self) -> Result<(), StoreError> {
-        let note = upsert_fact(
-            SHARED_CACHE_LAST_USED_FACT,
-            since_epoch(self.database_time().await?).as_secs(),
-        );
-        self.execute_in_transaction(note).await.map(drop)
+        let now = since_epoch(self.database_time().await?).as_secs();
+        self.set_fact(SHARED_CACHE_LAST_USED_FACT, now).await
     }
 
     /// Whether any instance has recorded that it uses a shared cache, within
     /// [`Self::SHARED_CACHE_NOTE_TTL`].
     pub(crate) async fn was_shared_cache_used(&self) -> Result<bool, StoreError> {
-        let noted = self.query_rows(select_fact(SHARED_CACHE_LAST_USED_FACT), |row| {
-            row.unsigned("number")
-        });
-        let Some(noted) = noted.await?.pop() else {
+        let Some(noted) = self.fact(SHARED_CACHE_LAST_USED_FACT).await? else {
             return Ok(false);
         };
         let earliest =
@@ -98,8 +150,7 @@ impl Store {
     ) -> Result<(), StoreError> {
         for warehouse in warehouses {
             let name = format!("{LAST_LIST_FACT}{warehouse}");
-            self.execute_in_transaction(upsert_fact(&name, digest))
-                .await?;
+            self.set_fact(&name, digest).await?;
         }
         Ok(())
     }
@@ -146,10 +197,7 @@ impl Store {
             [SHOP_NUMBER_FACT.into(), drawn.into()],
         ))
         .await?;
-        let stored = self
-            .query_rows(select_fact(SHOP_NUMBER_FACT), parse_number)
-            .await?
-            .pop();
+        let stored = self.fact(SHOP_NUMBER_FACT).await?;
         Ok((stored.unwrap_or(drawn), round_trip))
     }
 
@@ -212,6 +260,14 @@ fn select_fact(name: &'static str) -> Statement<'static> {
 /// A statement that sets a number.
 pub(super) fn upsert_fact(name: &str, number: u64) -> Statement<'_> {
     Statement::new(&UPSERT_FACT, [name.into(), number.into(), number.into()])
+}
+
+/// Hashes texts into a number that fits a fact.
+pub(super) fn digest(texts: &[&str]) -> u64 {
+    let hash = Sha256::digest(texts.join("\0"));
+    hash[..6]
+        .iter()
+        .fold(0, |number, byte| number << 8 | u64::from(*byte))
 }
 
 pub(super) fn since_epoch(time: SystemTime) -> Duration {

@@ -4,9 +4,8 @@
 //! The server checks privileges when it prepares a statement. So nothing has to be executed, and
 //! privileges count wherever they come from, such as a role.
 
-use sqlx::mysql::MySqlDatabaseError;
-
 use self::Privilege::{Delete, Insert, Select, Update};
+use super::error::mysql_error_number;
 use super::{DatabaseUrl, Store, StoreError};
 
 /// The privileges without which orders or probes fail.
@@ -123,10 +122,9 @@ impl Store {
             .await
         {
             Ok(_) => false,
-            Err(StoreError::Other(error)) => error
-                .as_database_error()
-                .and_then(|response| response.try_downcast_ref::<MySqlDatabaseError>())
-                .is_some_and(|response| response.number() == TABLE_ACCESS_DENIED_ERROR),
+            Err(StoreError::Other(error)) => {
+                mysql_error_number(&error) == Some(TABLE_ACCESS_DENIED_ERROR)
+            }
             Err(error) => return Err(error),
         };
         session.return_to_pool();

@@ -8,7 +8,10 @@ use sha2::{Digest, Sha256};
 use super::conflict::ConflictCause;
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
+use super::facts::digest;
 use super::{Store, StoreError};
+
+const PARSED_NODES_FACT: &str = "lock_nodes";
 
 /// The lock nodes that the instances have agreed on.
 const SELECT_LOCK_NODES: Sql =
@@ -46,13 +49,8 @@ impl LockNodes {
             hash.update(node.len().to_be_bytes());
             hash.update(node);
         }
-        let nodes = hash
-            .finalize()
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect();
         Self {
-            nodes,
+            nodes: hex::encode(hash.finalize()),
             max_ttl_ms: u64::try_from(max_ttl.as_millis()).unwrap_or(u64::MAX),
         }
     }
@@ -76,6 +74,26 @@ impl Store {
         self.execute_in_transaction(bind_lock_nodes(&REPLACE_LOCK_NODES, mine))
             .await
             .map(drop)
+    }
+
+    /// Records which `parsed` nodes the `agreed` list stands for, so that other spellings of it
+    /// match.
+    pub(crate) async fn note_parsed_lock_nodes(
+        &self,
+        agreed: &LockNodes,
+        parsed: &LockNodes,
+    ) -> Result<(), StoreError> {
+        self.set_fact(PARSED_NODES_FACT, digest(&[&agreed.nodes, &parsed.nodes]))
+            .await
+    }
+
+    /// Whether the `agreed` list is known to stand for these `parsed` nodes.
+    pub(crate) async fn are_parsed_lock_nodes(
+        &self,
+        agreed: &LockNodes,
+        parsed: &LockNodes,
+    ) -> Result<bool, StoreError> {
+        Ok(self.fact(PARSED_NODES_FACT).await? == Some(digest(&[&agreed.nodes, &parsed.nodes])))
     }
 
     /// The lock nodes that the instances on this database have agreed on, if any have.

@@ -47,6 +47,12 @@ const SELECT_BINDINGS_OF_VARIANTS: Sql = Sql {
     sqlite: "SELECT sku, variant_id FROM json_each(?) CROSS JOIN stock_skus ON variant_id = value ->> 0",
 };
 
+#[cfg(feature = "service")]
+const SELECT_RECORD_EXCEPT_SKUS_LIKE: Sql = Sql::portable(
+    "SELECT r.id FROM product_stocks AS r LEFT JOIN stock_skus AS s ON s.variant_id = r.variant_id
+    WHERE s.sku IS NULL OR s.sku NOT LIKE ? LIMIT 1",
+);
+
 const RENAME_SKU: Sql =
     Sql::portable("UPDATE stock_skus SET sku = ? WHERE sku = ? AND variant_id = ?");
 
@@ -65,6 +71,23 @@ const SELECT_ANY_FORMER_SKU: Sql = Sql {
 };
 
 impl Store {
+    /// Whether any record lacks a SKU that matches this SQL pattern.
+    #[cfg(feature = "service")]
+    pub(crate) async fn has_records_except_skus_like(
+        &self,
+        pattern: &str,
+    ) -> Result<bool, StoreError> {
+        if self.schema_version().await? == 0 {
+            return Ok(false);
+        }
+        let select = Statement::new(&SELECT_RECORD_EXCEPT_SKUS_LIKE, [pattern.into()]);
+        match self.query_rows(select, Row::row_id).await {
+            // The tables are older than SKUs.
+            Err(StoreError::MissingTable(_)) => Ok(true),
+            found => Ok(!found?.is_empty()),
+        }
+    }
+
     /// Maps each known SKU, whether current or former, to its variant's current binding.
     pub(crate) async fn bindings_of_skus(
         &self,

@@ -376,6 +376,7 @@ async fn compose_brings_up_a_system_that_works() {
         };
         eventually(is_healthy).await;
     }
+    assert_image_has_no_default_database(&project, &containers[0]).await;
     let (first, second) = (
         project.client("stock-1").await,
         project.client("stock-2").await,
@@ -400,6 +401,12 @@ async fn compose_brings_up_a_system_that_works() {
         .unwrap();
     assert_eq!(stranger.status(), 401);
     assert_eq!(first.scrape(MONITOR_TOKEN).await, Some(200));
+
+    let demo = project.demo().await;
+    assert!(
+        demo.contains("With protection, nothing was oversold"),
+        "{demo}"
+    );
 
     let record = json!({"product_id": 7, "stock": 10});
     assert_eq!(
@@ -446,12 +453,6 @@ async fn compose_brings_up_a_system_that_works() {
     let mugs = second.get("/v1/stocks?sku=MUG").await;
     assert_eq!(mugs["items"][0]["available_stock"], 40, "{mugs}");
 
-    let demo = project.demo().await;
-    assert!(
-        demo.contains("With protection, nothing was oversold"),
-        "{demo}"
-    );
-
     assert_eq!(
         project.docker(&["exec", &containers[0], "id", "-u"]).await,
         "10001"
@@ -482,4 +483,21 @@ async fn assert_own_token_turns_public_ones_off(project: &Project, variable: &st
             "{variable}: {public}"
         );
     }
+}
+
+async fn assert_image_has_no_default_database(project: &Project, container: &str) {
+    let image = project
+        .docker(&["inspect", "--format", "{{.Image}}", container])
+        .await;
+    let run = ["run", "--rm", "--network", "none", &image, "migrate"];
+    let output = tokio::process::Command::new("docker")
+        .args(run)
+        .output()
+        .await
+        .unwrap();
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        output.status.code() == Some(2) && said.contains("DATABASE_URL is not set"),
+        "{output:?}"
+    );
 }

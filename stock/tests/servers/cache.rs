@@ -5,6 +5,7 @@ mod clearing;
 mod deployments;
 mod levels;
 mod outages;
+mod owners;
 mod reads;
 mod suite;
 mod unusable;

@@ -11,5 +11,6 @@ mod logging;
 mod pruning;
 #[cfg(target_os = "linux")]
 mod read_only_file;
+mod secrets;
 mod settings;
 mod tokens;

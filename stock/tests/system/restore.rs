@@ -145,13 +145,20 @@ async fn stock_restore_names_the_steps_that_follow() {
     operator.run(one_record).await;
     operator.run(&operator.backup).await;
 
+    let redis = testkit::RedisServer::start().await.unwrap();
     operator.settings.push(("REDIS_HOST", "127.0.0.1".into()));
+    operator
+        .settings
+        .push(("REDIS_PORT", redis.port().to_string()));
     let said = operator.run(&operator.restore).await;
     assert!(
         said.contains("`stock reconcile`, and only then empty"),
         "{said}"
     );
-    assert!(said.contains("`stock cache clear --restored`"), "{said}");
+    assert!(
+        said.contains("generation 1 begins") && said.contains("`stock check`"),
+        "{said}"
+    );
     assert!(said.contains("payment notifications"), "{said}");
 }
 

@@ -34,7 +34,7 @@ mod stock;
 pub use child::Child;
 pub use error::{FaultError, StartError};
 pub use eventually::{PATIENCE, eventually, eventually_within};
-pub use pasted::{PASSWORD_ENDS, pasted_passwords};
+pub use pasted::{PASSWORD_ENDS, UrlWithSecret, pasted_passwords, urls_with_secret};
 pub use port::Port;
 pub use process::Process;
 pub use program::libfaketime;

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::differences::differences;
 use crate::openapi::OpenApi;
@@ -50,13 +50,27 @@ pub async fn replay(
     stock: &Path,
 ) -> anyhow::Result<Vec<String>> {
     let site = Site::restore(servers, release).await?;
-    replay_on(&site, release, stock).await
+    replay_on(&site, release.lines(&file(servers))?, stock).await
 }
 
 /// Restores the backup of a release with `stock`, and repeats the conversation on that database.
 pub async fn replay_backup(release: &Release, stock: &Path) -> anyhow::Result<Vec<String>> {
     let site = Site::from_backup(&release.path(BACKUP), stock).await?;
-    replay_on(&site, release, stock).await
+    let mut lines: Vec<Line> = release.lines(&file(site.servers()))?;
+    // A restore makes the cursors of the feed invalid.
+    for line in &mut lines {
+        if let Line::Exchange { request, answer } = line
+            && let Some(query) = request["path"]
+                .as_str()
+                .and_then(|path| path.strip_prefix("/v1/changes"))
+            && answer["status"] == 200
+        {
+            let has_cursor =
+                query.contains("after=") || request.to_string().contains("Last-Event-ID");
+            *answer = json!({"status": if has_cursor { 410 } else { 200 }});
+        }
+    }
+    replay_on(&site, lines, stock).await
 }
 
 /// Whether the release can make backups.
@@ -65,12 +79,12 @@ pub fn has_backup(release: &Release) -> bool {
     release.path(BACKUP).exists()
 }
 
-async fn replay_on(site: &Site, release: &Release, stock: &Path) -> anyhow::Result<Vec<String>> {
+async fn replay_on(site: &Site, lines: Vec<Line>, stock: &Path) -> anyhow::Result<Vec<String>> {
     let has_redis = site.servers() != Servers::None;
     let mut instance = None;
     let mut varying = Vec::new();
     let mut found = Vec::new();
-    for line in release.lines(&file(site.servers()))? {
+    for line in lines {
         match line {
             Line::Start { start, .. } if start == "resident" && !has_redis => break,
             Line::Start { start, as_stored } => {

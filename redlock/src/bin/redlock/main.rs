@@ -26,8 +26,9 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use clap::CommandFactory as _;
-use clap::error::{ContextKind, ErrorKind};
+use clap::error::ErrorKind;
 use clap_complete::Shell;
+use redlock::internals::hide_secret_arguments;
 
 use crate::options::{Cli, Command};
 use crate::output::{FatalError, Output};
@@ -112,7 +113,10 @@ fn report_parse_error(error: &clap::Error) -> ExitCode {
         return report_result(printed.map(|()| OK), Output::new(false));
     }
     let plain = error.to_string();
-    let message = redact_secrets(error, &plain);
+    let quoted = error.context().map(|(_, value)| value.to_string());
+    let arguments = std::env::args_os().skip(1);
+    let arguments = Vec::from_iter(arguments.map(|word| word.to_string_lossy().into_owned()));
+    let message = hide_secret_arguments(plain.clone(), quoted, &arguments, &["--nodes", "--key"]);
     // Look for `--json` only before `--`. Later arguments belong to the user's command.
     let mut ours = std::env::args_os().take_while(|arg| arg != "--");
     if ours.any(|arg| arg == "--json") {
@@ -126,30 +130,4 @@ fn report_parse_error(error: &clap::Error) -> ExitCode {
         let _ = write!(std::io::stderr(), "{message}");
     }
     ExitCode::from(USAGE_ERROR)
-}
-
-/// Masks any argument in the `message` of `error` that may have a password. If the message contains
-/// PEM text, it is replaced entirely, because clap may echo any part of a private key.
-fn redact_secrets(error: &clap::Error, message: &str) -> String {
-    if settings::is_pem(message) {
-        return "error: an argument is PEM text; --cacert, --cert and --key take the name of a file\n"
-            .to_owned();
-    }
-    let message = match error.get(ContextKind::InvalidArg).map(ToString::to_string) {
-        Some(text) if error.kind() == ErrorKind::UnknownArgument => {
-            redlock::internals::mask_argument(message, &text)
-        }
-        _ => message.to_owned(),
-    };
-    let args = std::env::args_os()
-        .skip(1)
-        .map(|arg| arg.to_string_lossy().into_owned());
-    args.filter(|arg| settings::may_have_password(arg))
-        .fold(message, |message, arg| {
-            let value = arg
-                .strip_prefix("--")
-                .and_then(|option| option.split_once('='))
-                .map_or(&*arg, |(_, value)| value);
-            message.replace(value, "***")
-        })
 }

@@ -4,7 +4,7 @@ use std::env::{self, VarError};
 use std::path::Path;
 
 use redis::{ClientTlsConfig, TlsCertificates};
-use redlock::internals::{TlsFiles, has_tls, mask_urls, split_urls};
+use redlock::internals::{TlsFiles, has_tls, may_be_secret, split_urls};
 use redlock::{Builder, ConfigError, Node as _, RedisNode, Redlock, RestartGuard};
 
 use crate::options::{
@@ -50,10 +50,10 @@ impl NodeUrls {
                 "{source}: the list of nodes is empty; {NODE_URLS_HINT}"
             )));
         }
-        if list.iter().any(String::is_empty) {
-            let shown = mask_urls(&list.join(","));
+        if let Some(index) = list.iter().position(String::is_empty) {
             return Err(FatalError::usage(format!(
-                "{source}: `{shown}` has a comma without a URL; {NODE_URLS_HINT}"
+                "{source}: entry {} is empty, so the list has a comma without a URL; {NODE_URLS_HINT}",
+                index + 1
             )));
         }
         Ok(Self { list, source })
@@ -86,7 +86,9 @@ impl NodeUrls {
             }
             _ => RedisNode::open(url),
         };
-        let nodes: Result<_, _> = self.list.iter().map(open).collect();
+        let count = self.list.len();
+        let open = |(index, url)| open(url).map_err(|error| error.at_index(index, count));
+        let nodes: Result<_, _> = self.list.iter().enumerate().map(open).collect();
         let nodes = nodes.map_err(|error| self.usage_error(&error, options))?;
         if certificates.is_some() && !self.list.iter().any(|url| has_tls(url)) {
             return Err(FatalError::usage(format!(
@@ -205,26 +207,12 @@ fn read_certificates(options: &NodeOptions) -> Result<Option<TlsCertificates>, F
     }))
 }
 
-/// Whether `text` may be a URL with a password, before its host or in a parameter.
-pub(crate) fn may_have_password(text: &str) -> bool {
-    let has_parameter = text
-        .split_once("://")
-        .is_some_and(|(_, rest)| rest.contains('='));
-    text.contains('@') || has_parameter || text.to_ascii_lowercase().contains("password=")
-}
-
-/// Whether `text` is the content of a PEM file, which may be a private key.
-pub(crate) fn is_pem(text: &str) -> bool {
-    text.contains("-----BEGIN") || text.contains("-----END")
-}
-
 fn read_pem_file(option: &str, path: &Path) -> Result<Vec<u8>, FatalError> {
     std::fs::read(path).map_err(|error| {
         // Hide the path if it may be a secret. The user may have passed a private key or a URL
         // instead of a file name.
         let path = path.to_string_lossy();
-        let is_secret =
-            option == "--key" || path.contains('\n') || may_have_password(&path) || is_pem(&path);
+        let is_secret = option == "--key" || path.contains('\n') || may_be_secret(&path);
         let path = if is_secret { "***" } else { &path };
         FatalError::usage(format!("{option}: `{path}` cannot be read: {error}"))
     })
@@ -262,7 +250,7 @@ fn read_switch(name: &str) -> Result<bool, FatalError> {
 }
 
 fn invalid_variable(name: &str, text: &str, why: &str) -> FatalError {
-    let text = if may_have_password(text) { "***" } else { text };
+    let text = if may_be_secret(text) { "***" } else { text };
     FatalError::usage(format!("{name}: `{text}` cannot be used: {why}"))
 }
 

@@ -2,10 +2,10 @@
 //! errors differ only in their text, so this file inspects the text once, and other files rely on
 //! the resulting cause and kind.
 
-use redis::{ConnectionAddr, ErrorKind, RedisError};
+use redis::{ConnectionAddr, ErrorKind, RedisConnectionInfo, RedisError};
 
 use super::advice::{ServerRole, TLS_PORT_ADVICE};
-use super::url::without_secret;
+use super::url::without_login;
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{CallError, ConnectProgress, ConnectStep};
 
@@ -41,16 +41,18 @@ fn is_response_truncated(error: &RedisError) -> bool {
     error.kind() == ErrorKind::Parse && error.to_string().contains("end of input")
 }
 
-/// Converts `error`, and removes `secret` from its text.
+/// Converts `error`, and removes the `login` from its text.
 pub(super) fn to_redacted_node_error(
     error: &RedisError,
-    secret: Option<&str>,
+    login: Option<&RedisConnectionInfo>,
     is_cluster_routed: bool,
 ) -> NodeError {
     if is_response_truncated(error) {
         return NodeError::new(Cause::Refused, "a response was cut off");
     }
-    let text = without_secret(&error.to_string(), secret);
+    let user = login.and_then(RedisConnectionInfo::username);
+    let password = login.and_then(RedisConnectionInfo::password);
+    let text = without_login(&error.to_string(), user, password);
     let advice = match error.code() {
         _ if is_cross_slot(error) => {
             Some("on a cluster, names of one lock need a common hash tag: `{7}:a` and `{7}:b`")
@@ -321,8 +323,7 @@ pub(super) fn cluster_connect_error(
         return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password")
             .with_advice(&ServerRole::ClusterHost.login_advice(host.addr()));
     }
-    let failure =
-        to_redacted_node_error(error, host.redis_settings().password(), true).into_unsent();
+    let failure = to_redacted_node_error(error, Some(host.redis_settings()), true).into_unsent();
     if mentions_any(error, &NOT_A_CLUSTER_TEXTS) {
         let scheme = super::advice::plain_scheme(host.addr());
         let advice =

@@ -51,9 +51,12 @@ impl HostFailure {
         Self { server, error }
     }
 
-    #[cfg(feature = "cluster")]
-    pub(super) fn mask_server(&mut self) {
-        "***".clone_into(&mut self.server);
+    /// Hides the server if its node's name is hidden.
+    pub(super) fn of_node(mut self, name: &url::NodeName) -> Self {
+        if name.shown.contains("://***") {
+            "***".clone_into(&mut self.server);
+        }
+        self
     }
 
     pub(super) fn no_response(role: &str, server: &ConnectionInfo) -> Self {

@@ -95,9 +95,8 @@ impl RedisSession {
             },
             dialect,
         ) = connected.map_err(|error| {
-            // Mask the password, because a server may echo the login in its error.
-            let secret = info.redis_settings().password();
-            let failure = errors::to_redacted_node_error(&error, secret, false).into_unsent();
+            let login = Some(info.redis_settings());
+            let failure = errors::to_redacted_node_error(&error, login, false).into_unsent();
             let failure = errors::with_connect_advice(failure, &error, progress, role, info.addr());
             wrong_server::with_sentinel_advice(failure, info.addr())
         })?;

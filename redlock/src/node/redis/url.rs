@@ -13,13 +13,11 @@ mod text;
 use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo};
 use url::{Position, Url};
 
-use self::masking::masked;
-pub use self::masking::{mask_argument, mask_urls};
+pub use self::masking::{hide_secret_arguments, is_plain, may_be_secret, shown_url, without_login};
 pub(super) use self::name::NodeName;
 pub use self::text::{has_tls, split_urls};
-use self::text::{has_words_after_address, is_unambiguous_address_list, keep_tls, scheme};
+use self::text::{has_words_after_address, keep_tls, scheme};
 use crate::error::ConfigError;
-use crate::protocol::truncation::truncate_for_message;
 
 const EXPECTED_SERVER_URL_MESSAGE: &str = "expected redis://[[user]:password@]host[:port][/db]";
 const EXPECTED_SOCKET_URL_MESSAGE: &str = "expected unix:///path[?db=number]";
@@ -28,11 +26,14 @@ const SENTINEL_FORM: &str =
     "redis+sentinel://[[user]:password@]host[:port][,host[:port]…]/service[/database]";
 const PERCENT_ENCODING_ADVICE: &str = "in the user name and password, write `/` as %2F, `?` as %3F, `#` as \
     %23, `@` as %40 and `%` as %25";
+const UNKNOWN_SCHEME_MESSAGE: &str = "unknown scheme; expected redis://, redis+cluster://, \
+    redis+sentinel://, the same with rediss for TLS, or unix://";
 const UNKNOWN_FRAGMENT_MESSAGE: &str = "only `#insecure` may follow the address";
 const MISSING_COMMA_MESSAGE: &str =
     "separate independent nodes with commas, as in redis://a,redis://b";
-const SEVERAL_HOSTS_MESSAGE: &str = "each URL in a list must start with redis:// or rediss://; \
-    only redis+cluster:// and redis+sentinel:// take several hosts, with rediss for TLS";
+const SEVERAL_HOSTS_MESSAGE: &str = "an entry without a scheme follows it; each URL in a list must \
+    start with redis:// or rediss://, and only redis+cluster:// and redis+sentinel:// take several \
+    hosts, with rediss for TLS";
 
 /// What a URL leads to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,7 +109,7 @@ pub(super) fn reject_further_words(url: &str) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// Parses the URL of one server. Errors show no part of its password.
+/// Parses the URL of one server. Errors show no part of it.
 pub(super) fn parse(url: &str) -> Result<ServerUrl, ConfigError> {
     let info = parse_connection_info(url)
         .map_err(|reason| invalid_url(url, suggest_supported_form(url).unwrap_or(reason)))?;
@@ -158,9 +159,10 @@ fn invalid_url(url: &str, mut reason: String) -> ConfigError {
     {
         reason = MISSING_COMMA_MESSAGE.to_owned();
     }
-    let reason = keep_tls(url, reason);
-    let url = masked(url);
-    ConfigError::InvalidUrl { url, reason }
+    ConfigError::InvalidUrl {
+        url: "URL".to_owned(),
+        reason: keep_tls(url, reason),
+    }
 }
 
 /// Whether another URL follows in `text` after a space or a semicolon.
@@ -208,7 +210,9 @@ fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
     if url.is_empty() {
         return Err(format!("the URL is empty; {EXPECTED_SERVER_URL_MESSAGE}"));
     }
-    reject_hosts_without_scheme(url)?;
+    if has_several_hosts(url) {
+        return Err(SEVERAL_HOSTS_MESSAGE.to_owned());
+    }
     let encoding = if url.contains('@') {
         format!("; {PERCENT_ENCODING_ADVICE}")
     } else {
@@ -217,7 +221,7 @@ fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
     let parsed = Url::parse(url)
         .map_err(|error| format!("{error}; {EXPECTED_SERVER_URL_MESSAGE}{encoding}"))?;
     match parsed.scheme() {
-        // Further URLs would become part of the path, which messages show.
+        // Further URLs would become part of the path.
         _ if url.split('?').next().is_some_and(has_several_urls) => {
             return Err(MISSING_COMMA_MESSAGE.to_owned());
         }
@@ -231,15 +235,7 @@ fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
             return Err("TLS needs the feature `tls` of the crate `redlock`".to_owned());
         }
         "redis" | "valkey" | "rediss" | "valkeys" => {}
-        // Do not quote the scheme if the URL lacks `://`, because the text may be `user:password`.
-        _ if scheme(url).is_none() => return Err(EXPECTED_SERVER_URL_MESSAGE.to_owned()),
-        other => {
-            return Err(format!(
-                "unknown scheme `{}`; expected redis://, redis+cluster://, redis+sentinel://, the \
-                 same with rediss for TLS, or unix://",
-                truncate_for_message(other)
-            ));
-        }
+        _ => return Err(UNKNOWN_SCHEME_MESSAGE.to_owned()),
     }
     if parsed[Position::AfterPort..].contains('@') {
         return Err(format!(
@@ -254,34 +250,19 @@ fn check_syntax(url: &str, has_tls: bool) -> Result<(), String> {
         return Err(UNKNOWN_FRAGMENT_MESSAGE.to_owned());
     }
     match parsed.host_str() {
-        Some(host) if host.contains(',') => Err(SEVERAL_HOSTS_MESSAGE.to_owned()),
-        // The node's name would show a setting such as `;password=…`.
+        // A setting such as `;password=…` has become part of the host.
         Some(host) if host.contains('=') => Err(EXPECTED_SERVER_URL_MESSAGE.to_owned()),
         _ => Ok(()),
     }
 }
 
-/// Finds hosts that lack their scheme, as in `a:6379,b:6379` and `redis://a:6379,b:6379`.
-fn reject_hosts_without_scheme(url: &str) -> Result<(), String> {
-    if is_unambiguous_address_list(url) {
-        let urls = |start: &str| {
-            let urls = url.split(',').map(|host| [start, host.trim()].concat());
-            urls.collect::<Vec<_>>().join(",")
-        };
-        return Err(format!(
-            "the URL has no scheme; expected {}, or {} with TLS and a password",
-            urls("redis://"),
-            urls("rediss://:PASSWORD@")
-        ));
-    }
-    if let Some(("redis" | "rediss" | "valkey" | "valkeys", rest)) = url.split_once("://") {
-        let authority = rest.split(['/', '?', '#']).next().unwrap_or(rest);
-        let hosts = authority.rsplit('@').next().unwrap_or(authority);
-        if hosts.contains(',') && is_unambiguous_address_list(hosts) {
-            return Err(SEVERAL_HOSTS_MESSAGE.to_owned());
-        }
-    }
-    Ok(())
+/// Whether a plain URL has several hosts, as in `redis://a:6379,b:6379`.
+fn has_several_hosts(url: &str) -> bool {
+    let (authority, _) = text::authority_and_path(url);
+    authority
+        .rsplit('@')
+        .next()
+        .is_some_and(|hosts| hosts.contains(','))
 }
 
 /// Returns the node's name: its address without user, password and database.
@@ -304,15 +285,22 @@ pub(super) fn url_with_kind(kind: &str, address: &ConnectionAddr) -> String {
     }
 }
 
-/// Masks `secret` in the error `text`. Also removes the arguments from an "unknown command" error,
-/// because a server may echo the start of a long password or of the script there.
-pub(super) fn without_secret(text: &str, secret: Option<&str>) -> String {
-    let text = text
-        .split_once(", with args beginning with")
-        .map_or(text, |(start, _)| start);
-    match secret.filter(|secret| !secret.is_empty()) {
-        Some(secret) => text.replace(secret, "***"),
-        None => text.to_owned(),
+/// Returns the node's full name and its database, which are the same for all URLs of a
+/// node. `None` if `url` is invalid. The result may contain a secret.
+#[must_use]
+pub fn address_and_database(url: &str) -> Option<(String, i64)> {
+    match UrlKind::of(url) {
+        #[cfg(feature = "cluster")]
+        UrlKind::Cluster => Some((ClusterUrl::parse(url).ok()?.name.unmasked, 0)),
+        #[cfg(feature = "sentinel")]
+        UrlKind::Sentinel => {
+            let url = sentinel::SentinelUrl::parse(url).ok()?;
+            Some((url.name.unmasked, url.primary.db()))
+        }
+        _ => {
+            let info = parse_connection_info(url).ok()?;
+            Some((node_name(info.addr()), info.redis_settings().db()))
+        }
     }
 }
 
@@ -344,67 +332,6 @@ mod tests {
     }
 
     #[test]
-    fn the_error_for_an_invalid_url_shows_the_host_but_not_the_password() {
-        for url in [
-            "redis://me:s3cret@host:99999",
-            "http://me:s3cret@host",
-            "me:s3cret@host",
-            "redis://me:s3cret@host/notadb",
-            "redis://me:s3cr@t@host:x",
-            "unix:///host.sock?pass=s3cret&db=abc",
-            "http://host/?pass=s3cret",
-            "me:s3cret://x@host",
-        ] {
-            let message = rejection(url);
-            assert!(message.contains("host"), "{message}");
-            assert!(!message.contains("s3cr"), "{message}");
-        }
-        assert!(rejection("10.0.0.1:6379").contains("expected redis://"));
-        assert!(rejection("ftp://10.0.0.1").contains("unknown scheme `ftp`"));
-    }
-
-    /// Every character that can stand in a password, at every place, with and without user and
-    /// host.
-    #[test]
-    fn no_part_of_a_password_is_shown_however_the_url_is_spelled() {
-        let marks = "/?#@%:,;=&+ []\\\"'<>{}|^`$!*()~ä\t";
-        for mark in marks.chars() {
-            let password = format!("qqq{mark}wwwwww{mark}");
-            for place in [
-                "@host:6379/0",
-                "@host",
-                "@host:port",
-                "@",
-                "@host/x?protocol=resp3",
-                "",
-            ] {
-                for start in [
-                    "redis://me:",
-                    "redis://:",
-                    "rediss://me:",
-                    "redis:",
-                    "me:",
-                    ":",
-                    "unix:///run/x?pass=",
-                ] {
-                    let url = format!("{start}{password}{place}");
-                    let shown = match parse(&url).map(|url| url.info) {
-                        Ok(info) if info.redis_settings().password().is_some() => {
-                            node_name(info.addr())
-                        }
-                        Ok(info) => panic!("{url} is taken for {:?}", info.addr()),
-                        Err(error) => format!("{error} {error:?}"),
-                    };
-                    assert!(
-                        !shown.contains("qqq") && !shown.contains("wwwwww"),
-                        "{url}: {shown}"
-                    );
-                }
-            }
-        }
-    }
-
-    #[test]
     fn a_password_that_is_not_encoded_is_rejected_with_the_characters_to_encode() {
         for url in [
             "redis://me:s3cret?x@host",
@@ -412,10 +339,7 @@ mod tests {
             "redis://me:12#34@host:6379",
         ] {
             let message = rejection(url);
-            assert!(
-                message.contains("***@host") && message.contains("`?` as %3F"),
-                "{message}"
-            );
+            assert!(message.contains("`?` as %3F"), "{message}");
         }
         let encoded = parse("redis://me:12%2F34@host").unwrap().info;
         assert_eq!(encoded.redis_settings().password(), Some("12/34"));
@@ -435,10 +359,9 @@ mod tests {
     #[test]
     fn the_error_for_a_malformed_node_url_suggests_the_correct_form() {
         for (url, expected) in [
-            ("127.0.0.1:6379", "expected redis://127.0.0.1:6379"),
-            ("localhost:6379", "expected redis://localhost:6379"),
-            ("a:1, b:2", "`a:1, b:2` is not a valid URL"),
-            ("a:1, b:2", "expected redis://a:1,redis://b:2"),
+            ("localhost:6379", "write redis://:PASSWORD@HOST:PORT"),
+            ("a:1, b:2", "for each independent node"),
+            ("ftp://10.0.0.1", "unknown scheme; expected redis://"),
             ("redis://a,b:6379", "each URL in a list"),
             ("redis://a:1,b:2", "redis+cluster://"),
             ("redis://me:pw@a:1,b:2", "each URL in a list"),

@@ -60,7 +60,7 @@ async fn the_advice_for_a_providers_address_gets_the_lock() {
     ] {
         let error = run_job(&given, &trust, 64).await;
         let advised = word_after(" rediss://", &error).replace("HOST:PORT", address);
-        let advised = advised.replace("***", &key).replace("PASSWORD", &key);
+        let advised = advised.replace("PASSWORD", &key);
         run_job(&format!("rediss://{advised}"), &trust, 0).await;
     }
 }

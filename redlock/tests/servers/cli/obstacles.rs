@@ -155,11 +155,11 @@ async fn run_and_preflight_warn_of_an_ignored_url_parameter() {
     let url = server.url() + "?socket_timeout=5";
     let run = run_with_url(&url, &["run", "job", "--", "true"]).await;
     assert_status(&run, 0);
-    assert!(stderr(&run).contains("`socket_timeout`"), "{run:?}");
+    assert!(stderr(&run).contains("are ignored (number 1)"), "{run:?}");
     let preflight = run_with_url(&url, &["preflight", "--strict"]).await;
     assert_status(&preflight, 69);
     assert!(
-        stdout(&preflight).contains("`socket_timeout`"),
+        stdout(&preflight).contains("are ignored (number 1)"),
         "{preflight:?}"
     );
 }

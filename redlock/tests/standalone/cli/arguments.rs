@@ -22,29 +22,29 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
         (
             &["preflight"],
             ("REDLOCK_NODES", "redis://a,,redis://b"),
-            &["`redis://a,,redis://b` has a comma"],
+            &["entry 2 is empty", "has a comma"],
         ),
         (
             &["preflight"],
             ("REDLOCK_NODES", "redis://:hush@h:1,"),
-            &["REDLOCK_NODES", "`redis://***@h:1,`", "redis://"],
+            &["REDLOCK_NODES", "entry 2", "redis://"],
         ),
         (
             &["preflight"],
             ("REDLOCK_NODES", "http://me:hush@h"),
-            &["REDLOCK_NODES", "***@h", "`http`", "redis://"],
+            &["REDLOCK_NODES", "URL 1 of 1", "unknown scheme", "redis://"],
         ),
         (
             &["preflight", "--nodes", "h:1"],
             NODES,
-            &["--nodes", "h:1", "redis://"],
+            &["--nodes", "URL 1 of 1", "redis://"],
         ),
         (
             &["preflight"],
             ("REDLOCK_NODES", "127.0.0.1:1,127.0.0.1:2"),
             &[
-                "`127.0.0.1:1,127.0.0.1:2`",
-                "redis://127.0.0.1:1,redis://127.0.0.1:2",
+                "URL 1 of 1",
+                "redis://:PASSWORD@HOST:PORT for each independent node",
             ],
         ),
         (
@@ -81,7 +81,7 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
         (
             &["preflight", "--nodes", "redis://:hush?@h"],
             NODES,
-            &["--nodes", "***@h", "`?` as %3F"],
+            &["--nodes", "URL 1 of 1", "`?` as %3F"],
         ),
         (
             &["preflight", "redis://me:hush@h"],
@@ -91,10 +91,14 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
         (
             &["preflight", " "],
             NODES,
-            &["unexpected argument '***' found"],
+            &["unexpected argument ' ' found"],
         ),
-        (&["preflight", "ttl=hush"], NODES, &["'ttl=***'"]),
-        (&["preflight", "hush=="], NODES, &["argument '***'"]),
+        (&["preflight", "ttl=5"], NODES, &["'ttl=5'"]),
+        (
+            &["preflight", "--key", "key", "hush=="],
+            NODES,
+            &["argument '***'"],
+        ),
         (
             &["run", "-r", "x", "--ttl=me:hush@h", "--", "true"],
             NODES,

@@ -1,19 +1,16 @@
 //! Prints the events of a sale. On a terminal, a status line at the bottom shows the current
 //! figures.
 
-use std::io::{IsTerminal as _, Write as _};
+use std::io::IsTerminal as _;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::cli::logging::stderr_obeys_escapes;
+use crate::cli::output::eprint_line;
 
 /// The width of a standard terminal, in columns.
 pub(super) const TERMINAL_WIDTH: usize = 80;
-
-/// The escape sequence that erases the status line.
-const ERASE_LINE: &str = "\r\x1b[2K";
 
 /// How many seconds visitors have to open the control room.
 const OPEN_PAGE_COUNTDOWN_SECONDS: u64 = 5;
@@ -22,19 +19,17 @@ const OPEN_PAGE_COUNTDOWN_SECONDS: u64 = 5;
 #[derive(Debug)]
 pub(super) struct Screen {
     opened: Instant,
-    is_terminal: bool,
-    /// The last line on a terminal.
-    status_line: Mutex<String>,
+    /// Hidden unless standard error is a terminal.
+    status_line: ProgressBar,
 }
 
 impl Screen {
-    pub(super) fn new() -> Self {
-        let is_terminal = stderr_obeys_escapes() && std::io::stdin().is_terminal();
-        Self {
+    pub(super) fn new() -> anyhow::Result<Self> {
+        let style = ProgressStyle::with_template("{wide_msg}")?;
+        Ok(Self {
             opened: Instant::now(),
-            is_terminal,
-            status_line: Mutex::default(),
-        }
+            status_line: ProgressBar::no_length().with_style(style),
+        })
     }
 
     /// Prints the address of the control room. Gives visitors time to open it, if there is a
@@ -44,7 +39,7 @@ impl Screen {
             self.print_event(&format!("Failed to open a browser: {error}"));
         }
         self.print_event(&format!("Control room: {url}"));
-        if !self.is_terminal {
+        if self.status_line.is_hidden() || !std::io::stdin().is_terminal() {
             return;
         }
         let countdown = async {
@@ -65,35 +60,21 @@ impl Screen {
     pub(super) fn print_event(&self, line: &str) {
         let seconds = self.opened.elapsed().as_secs();
         let time = format!("{:02}:{:02} ", seconds / 60, seconds % 60);
-        let text = if self.is_terminal {
-            let indent = " ".repeat(time.len());
-            wrap(line, TERMINAL_WIDTH - time.len()).join(&format!("\n{indent}"))
+        let width = if self.status_line.is_hidden() {
+            usize::MAX
         } else {
-            line.to_owned()
+            TERMINAL_WIDTH - time.len()
         };
-        let status_line = self.status_line.lock();
-        self.write_above_status_line(&format!("{time}{text}\n"), &status_line);
+        let text = wrap(line, width).join(&format!("\n{}", " ".repeat(time.len())));
+        self.status_line.suspend(|| eprint_line(time + &text));
     }
 
-    /// Replaces the status line. Prints nothing if there is no terminal.
     pub(super) fn set_status_line(&self, line: &str) {
-        let mut status_line = self.status_line.lock();
-        // Drop the words that do not fit, because `ERASE_LINE` erases only one row of the terminal.
-        *status_line = wrap(line, TERMINAL_WIDTH)
-            .into_iter()
-            .next()
-            .unwrap_or_default();
-        self.write_above_status_line("", &status_line);
+        self.status_line.set_message(line.to_owned());
     }
 
-    fn write_above_status_line(&self, line: &str, status_line: &str) {
-        let text = if self.is_terminal {
-            format!("{ERASE_LINE}{line}{status_line}")
-        } else {
-            line.to_owned()
-        };
-        // Ignore a failed write, so that the demo keeps running if its terminal is closed.
-        let _ = std::io::stderr().write_all(text.as_bytes());
+    pub(super) fn remove_status_line(&self) {
+        self.status_line.finish_and_clear();
     }
 }
 

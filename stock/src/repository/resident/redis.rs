@@ -10,6 +10,7 @@ mod take;
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use redis::aio::MultiplexedConnection;
@@ -26,11 +27,10 @@ use self::row::{RELEASING_RUN_ID, RESIDENCE_FIELDS};
 use super::order::{PlacedOrder, StreamId};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
+pub(super) use crate::redis::connection::ORDERS_STREAM_KEY;
 use crate::redis::record::{self, CacheMessage, RECORD_FIELDS, cache_channel_name};
+use crate::redis_owner::Ownership;
 use crate::repository::error::RepositoryError;
-
-/// The stream of orders that the database does not have yet.
-pub(super) const ORDERS_STREAM_KEY: &str = "product_stock:resident:orders";
 
 /// The stream of orders that the database has rejected.
 pub(super) const REJECTED_ORDERS_KEY: &str = "product_stock:resident:refused";
@@ -80,9 +80,13 @@ pub struct RejectedOrder {
 
 impl ResidentRedis {
     /// Creates the client, which connects on first use.
-    pub(super) fn new(redis: ConnectionInfo, database: Option<String>, max_backlog: u64) -> Self {
+    pub(super) fn new(
+        redis: ConnectionInfo,
+        ownership: Option<Arc<Ownership>>,
+        max_backlog: u64,
+    ) -> Self {
         Self {
-            connector: Connector::new(redis, database),
+            connector: Connector::new(redis, ownership),
             max_backlog,
             was_full: AtomicBool::new(false),
         }

@@ -14,6 +14,7 @@ use crate::error_chain::chain;
 use crate::store::StoreError;
 use crate::store::db::migrations;
 use crate::store::db::row::Row;
+use crate::store::url::shown_path;
 
 const SELECT_SCHEMA_VERSION: &str = "SELECT COALESCE(MAX(version), 0) FROM _sqlx_migrations";
 
@@ -49,7 +50,7 @@ pub(super) struct ChangeDetector {
 impl Source {
     /// Fails unless the file is unused, and has exactly the tables of this version.
     pub(super) async fn open(file: &Path) -> anyhow::Result<Self> {
-        ensure!(file.is_file(), "there is no file {}", file.display());
+        ensure!(file.is_file(), "there is no file {}", shown_path(file));
         ensure_unused(file).await?;
         // Buffer a whole batch of rows, so that the driver's thread reads the next batch while the
         // server writes the previous one.
@@ -172,7 +173,7 @@ async fn check_schema(reader: &mut SqliteConnection, file: &Path) -> anyhow::Res
     ensure!(
         found >= known,
         "the source's tables are from an older version; first run `stock migrate --database-url sqlite:{}`",
-        file.display()
+        shown_path(file)
     );
     ensure!(
         found == known,

@@ -5,6 +5,8 @@
 //! So each copy is made by SQLite itself, and a restore removes the write-ahead log. A copy gets
 //! its final name only once it is complete, verified and on disk.
 
+mod scratch;
+
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,8 +14,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
 use sqlx::{ConnectOptions as _, Connection as _, Executor as _};
-use tempfile::{NamedTempFile, TempPath};
 
+use self::scratch::Scratch;
 use crate::store::StoreError;
 
 /// The suffixes of the files that SQLite keeps next to a database.
@@ -37,20 +39,28 @@ pub(crate) async fn write_backup(database: &Path, file: &Path) -> anyhow::Result
             taken.display()
         );
     }
-    let copy = snapshot_to_temp_file_beside(database, &file).await?;
-    let records = verify_copy(&copy).await?;
-    copy.persist_noclobber(&file)?;
+    let scratch = Scratch::next_to(&file)?;
+    let records = write_verified_snapshot(database, &scratch.copy).await?;
+    scratch.copy.persist_noclobber(&file)?;
     sync_folder(&file)?;
     Ok(records)
 }
 
 /// Replaces a database, which may be damaged or missing. Fails if another process has it open.
-pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Restored> {
+/// `prepare` gets the verified copy before that takes the database's place, and must close it.
+pub(crate) async fn restore(
+    file: &Path,
+    database: &Path,
+    prepare: impl AsyncFnOnce(&Path) -> anyhow::Result<()>,
+) -> anyhow::Result<Restored> {
     // Resolve symlinks, so that the restore replaces the target and not the link.
     let database = fs::canonicalize(database).or_else(|_| std::path::absolute(database))?;
     ensure!(!database.is_dir(), "the database is a folder");
-    let copy = snapshot_to_temp_file_beside(file, &database).await?;
-    let records = verify_copy(&copy).await?;
+    let scratch = Scratch::next_to(&database)?;
+    let copy = scratch.copy;
+    let records = write_verified_snapshot(file, &copy).await?;
+    prepare(&copy).await?;
+    leave_wal_mode(&copy).await?;
     if database.exists() {
         inherit_owner_and_mode(&copy, &database)
             .context("cannot give the restored file the database's owner and permissions")?;
@@ -68,24 +78,17 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
     Ok(Restored { records, replaced })
 }
 
-/// Writes a consistent snapshot of `source` to a temporary file in the folder of `target`.
-async fn snapshot_to_temp_file_beside(source: &Path, target: &Path) -> anyhow::Result<TempPath> {
-    ensure!(source.is_file(), "there is no file {}", source.display());
-    let folder = target.parent().context("the path has no file name")?;
-    let copy = NamedTempFile::with_prefix_in(".stock-copy-", folder)
-        .with_context(|| format!("cannot write in {}", folder.display()))?;
-    let name = copy.path().to_str().context("the path is not UTF-8")?;
+/// Writes a consistent snapshot of `source` to the empty file `copy`. Checks that it is an intact
+/// `stock` database, and returns its number of records.
+async fn write_verified_snapshot(source: &Path, copy: &Path) -> anyhow::Result<i64> {
+    ensure!(source.is_file(), "there is no such file");
+    let name = copy.to_str().context("the path is not UTF-8")?;
     let mut connection = connect_options(source).read_only(true).connect().await?;
     let vacuum = sqlx::query("VACUUM INTO ?").bind(name);
     let copied = vacuum.execute(&mut connection).await;
     connection.close().await?;
     copied?;
-    copy.as_file().sync_all()?;
-    Ok(copy.into_temp_path())
-}
-
-/// Checks that the file is an intact `stock` database, and returns its number of records.
-async fn verify_copy(copy: &Path) -> anyhow::Result<i64> {
+    File::options().write(true).open(copy)?.sync_all()?;
     let mut connection = connect_options(copy).connect().await?;
     let checked = verify_and_count_records(&mut connection).await;
     connection.close().await?;

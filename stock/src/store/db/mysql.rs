@@ -1,5 +1,6 @@
 //! Connections to a MySQL or MariaDB server.
 
+mod authorities;
 mod backoff;
 mod connect;
 mod hosts;
@@ -83,10 +84,10 @@ impl FailoverPool {
         Ok(self.connections(&self.chosen.borrow())?.pool)
     }
 
-    /// Identifies the database by its server or cluster. Returns `None` while no host is in use.
-    pub(in crate::store) fn database_identity(&self) -> Option<String> {
+    /// The name of the server or its cluster. Returns `None` while no host is in use.
+    pub(in crate::store) fn server_name(&self) -> Option<String> {
         let chosen = self.chosen.borrow();
-        Some(chosen.as_ref().ok()?.identity.clone())
+        Some(chosen.as_ref().ok()?.server_name.clone())
     }
 
     /// How many connections can be in use at once.
@@ -115,6 +116,7 @@ pub(super) async fn open(
     store_options: StoreOptions,
     data_loss: &DataLossSignal,
 ) -> Result<[FailoverPool; 2], StoreError> {
+    authorities::check_authorities(url)?;
     let commits = CommitTracker::default();
     let (chosen, follow) = if url.has_several_hosts() {
         let hosts = HostFollower::open(url, store_options, data_loss.clone()).await?;
@@ -123,8 +125,7 @@ pub(super) async fn open(
             hosts.monitor_and_switch_hosts(commits.clone()).boxed(),
         )
     } else {
-        let connected = connect_to_any_address(&url.options).await;
-        let (mut connection, options) = connected.map_err(|error| url.mask_error(error))?;
+        let (mut connection, options) = connect_to_any_address(&url.options).await?;
         check_server(&mut connection).await?;
         let status = with_timeout(
             DATABASE_RESPONSE_TIMEOUT,
@@ -145,6 +146,7 @@ pub(super) async fn open(
             follow_responding_address(url.clone(), pools).boxed(),
         )
     };
+    url.note_accepted();
     let reload = reload_certificates(chosen.clone());
     let task = tokio::spawn(async {
         tokio::join!(follow, reload);

@@ -1,5 +1,9 @@
 //! A SQLite file: the embedded default, with the same guarantees on one machine.
 
+mod checkpoint;
+
+use std::io;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use sqlx::Connection as _;
@@ -8,7 +12,9 @@ use sqlx::sqlite::{
     SqliteConnectOptions, SqliteConnection, SqliteJournalMode, SqlitePool, SqlitePoolOptions,
     SqliteSynchronous,
 };
+use tempfile::NamedTempFile;
 
+use self::checkpoint::LogLimiter;
 use super::migrations;
 use super::url::SqliteUrl;
 use crate::store::StoreError;
@@ -32,6 +38,8 @@ const MIGRATIONS_TABLE: &str = "_sqlx_migrations";
 /// Writers in this process take turns on a single connection, because SQLite makes waiting writers
 /// poll, and some of them would starve.
 pub(in crate::store) async fn open(url: &SqliteUrl) -> Result<[SqlitePool; 2], StoreError> {
+    // Ignore a failure, because SQLite reports it better, or another process has created the file.
+    let _ = create_private_file_if_missing(&url.path);
     let options = SqliteConnectOptions::new()
         .filename(&url.path)
         .create_if_missing(true)
@@ -41,7 +49,8 @@ pub(in crate::store) async fn open(url: &SqliteUrl) -> Result<[SqlitePool; 2], S
         // checkpoint.
         .synchronous(SqliteSynchronous::Full)
         // Use a full fsync on macOS, where a plain fsync leaves the data in the disk's cache.
-        .pragma("fullfsync", "ON");
+        .pragma("fullfsync", "ON")
+        .pragma("journal_size_limit", checkpoint::MAX_LOG_BYTES.to_string());
     let options = match url.max_pages {
         Some(pages) => options.pragma("max_page_count", pages.to_string()),
         None => options,
@@ -52,6 +61,20 @@ pub(in crate::store) async fn open(url: &SqliteUrl) -> Result<[SqlitePool; 2], S
         .acquire_timeout(ACQUIRE_TIMEOUT)
         .max_connections(MAX_READ_CONNECTIONS);
     Ok([writer, readers.connect_lazy_with(options)])
+}
+
+/// Creates an empty file that only its owner can read. SQLite gives its side files the same mode.
+///
+/// NOTE: the file must be closed before it has its name, because closing a file releases all the
+/// locks that SQLite has on it in this process.
+fn create_private_file_if_missing(path: &Path) -> io::Result<()> {
+    let is_url = path.to_string_lossy().starts_with("file:");
+    if let Some(folder) = path.parent().filter(|_| !is_url && !path.exists()) {
+        NamedTempFile::new_in(folder)?
+            .into_temp_path()
+            .persist_noclobber(path)?;
+    }
+    Ok(())
 }
 
 /// Opens a file that exists, and leaves its journal mode as it is.
@@ -69,7 +92,11 @@ pub(in crate::store) async fn open_read_only(url: &SqliteUrl) -> Result<SqlitePo
 async fn open_write_pool(options: &SqliteConnectOptions) -> Result<SqlitePool, StoreError> {
     let until = Instant::now() + BUSY_TIMEOUT;
     loop {
+        let limiter = LogLimiter::new(options.get_filename());
         let pool = SqlitePoolOptions::new()
+            .after_release(move |connection, _| {
+                Box::pin(limiter.clone().truncate_if_long(connection))
+            })
             .acquire_timeout(ACQUIRE_TIMEOUT)
             .max_connections(1);
         match pool

@@ -1,16 +1,15 @@
-//! Database URLs: parsing, and display without the password.
+//! Database URLs: parsing, and display without secrets.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
+use std::sync::{Arc, OnceLock};
 
 use percent_encoding::percent_decode_str;
-use redlock::internals::mask_urls;
+use redlock::internals::{is_plain, shown_url};
 use sqlx::ConnectOptions as _;
-use sqlx::mysql::MySqlConnectOptions;
+use sqlx::mysql::{MySqlConnectOptions, MySqlSslMode};
 use url::Url;
-
-use crate::store::StoreError;
 
 /// The allowed forms of a database URL, for error messages.
 pub(crate) const ALLOWED: &str =
@@ -19,12 +18,15 @@ pub(crate) const ALLOWED: &str =
 /// Advice for a user or a password with characters that separate the parts of a URL.
 const PERCENT_ENCODING_ADVICE: &str = "in the user and the password, write / as %2F, ? as %3F, # as %23 and % as %25, or set DATABASE_PASSWORD";
 
+const UNREADABLE_MESSAGE: &str = "its login or a parameter cannot be read (`ssl-mode` takes DISABLED, \
+    PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY)";
+
 /// The parameters that the MySQL driver recognizes. It silently ignores any others, such as
 /// `ssl_mode=REQUIRED`.
 const KNOWN_MYSQL_URL_PARAMETERS: &str = "charset, collation, socket, ssl-ca, ssl-cert, ssl-key, ssl-mode, sslca, sslcert, sslkey, \
                                 sslmode, statement-cache-capacity, time-zone, timezone";
 
-/// A database this program can use. Neither `Debug` nor `Display` shows the password.
+/// A database this program can use. Neither `Debug` nor `Display` shows the login.
 #[derive(Debug, Clone)]
 pub enum DatabaseUrl {
     /// A MySQL or MariaDB server.
@@ -37,30 +39,32 @@ impl FromStr for DatabaseUrl {
     type Err = InvalidDatabaseUrl;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let invalid = |reason: String| InvalidDatabaseUrl {
-            shown: mask(text).replace(char::is_control, "\u{fffd}"),
-            reason,
+        let parsed = match text.split_once(':') {
+            Some(("mysql" | "mariadb", _)) => parse_mysql_url(text).map(Self::MySql),
+            Some(("sqlite", rest)) => parse_sqlite_url(rest).map(Self::Sqlite),
+            _ => Err("it has no supported scheme, or starts with a space or a quote".into()),
         };
-        match text.split_once(':') {
-            Some(("mysql" | "mariadb", _)) => {
-                parse_mysql_url(text).map(Self::MySql).map_err(invalid)
-            }
-            Some(("sqlite", rest)) => parse_sqlite_url(rest).map(Self::Sqlite).map_err(invalid),
-            _ if has_words_or_settings(text) => Err(invalid("it has no supported scheme".into())),
-            Some((scheme, _)) if !scheme.contains(['/', '@']) => {
-                Err(invalid(format!("the scheme `{scheme}` is not supported")))
-            }
-            _ => Err(invalid("it has no scheme".into())),
-        }
+        parsed.map_err(|reason| InvalidDatabaseUrl { reason })
     }
 }
 
 impl fmt::Display for DatabaseUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::MySql(url) => f.write_str(&url.shown),
-            Self::Sqlite(url) => write!(f, "sqlite:{}", url.path.display()),
+            Self::MySql(url) => f.write_str(url.shown_once_accepted.get().unwrap_or(&url.shown)),
+            Self::Sqlite(url) => write!(f, "sqlite:{}", shown_path(&url.path)),
         }
+    }
+}
+
+/// Returns a path from a URL if it is plain, because a password may have been pasted after it.
+pub(crate) fn shown_path(path: &Path) -> String {
+    let path = path.to_string_lossy();
+    let marks = if cfg!(windows) { r":\~" } else { "" };
+    if is_plain(&path, marks) {
+        path.into_owned()
+    } else {
+        "***".to_owned()
     }
 }
 
@@ -72,9 +76,10 @@ pub struct MySqlUrl {
     /// The other hosts, each with its port.
     other_hosts: Vec<(String, u16)>,
     shown: String,
-    /// Whether the database's name or a parameter may end with a password that was pasted after
-    /// it.
-    may_have_pasted_secret: bool,
+    /// Also has the database's name, if that is not plain.
+    shown_once_accepted: Arc<OnceLock<String>>,
+    /// The file of `ssl-ca`.
+    pub(super) authorities: Option<PathBuf>,
 }
 
 impl DatabaseUrl {
@@ -96,12 +101,14 @@ impl MySqlUrl {
         !self.other_hosts.is_empty()
     }
 
-    /// Makes the error of a failed connection safe to show.
-    pub(in crate::store) fn mask_error(&self, error: StoreError) -> StoreError {
-        if self.may_have_pasted_secret {
-            error.without_parts_of_url()
-        } else {
-            error
+    /// Notes that a server has this database, so its name is no pasted password.
+    pub(super) fn note_accepted(&self) {
+        if let (Some(server), Some(name)) =
+            (self.shown.strip_suffix("/***"), self.options.get_database())
+            && !server.ends_with('/')
+        {
+            self.shown_once_accepted
+                .get_or_init(|| format!("{server}/{name}"));
         }
     }
 
@@ -117,7 +124,7 @@ impl MySqlUrl {
 /// Names a host in logs and metrics.
 pub(in crate::store) fn host_label(options: &MySqlConnectOptions) -> String {
     match options.get_socket() {
-        Some(socket) => socket.display().to_string(),
+        Some(socket) => shown_path(socket),
         None => format!("{}:{}", options.get_host(), options.get_port()),
     }
 }
@@ -129,12 +136,20 @@ impl fmt::Debug for MySqlUrl {
 }
 
 /// The path and the size limit of a SQLite file.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct SqliteUrl {
     /// Its path.
     pub path: PathBuf,
     /// The maximum number of pages. With `None`, only the disk limits the file's size.
     pub max_pages: Option<u32>,
+}
+
+impl fmt::Debug for SqliteUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("SqliteUrl")
+            .field(&shown_path(&self.path))
+            .finish()
+    }
 }
 
 impl SqliteUrl {
@@ -147,101 +162,12 @@ impl SqliteUrl {
     }
 }
 
-/// The error for an invalid database URL. Its password is masked.
+/// The error for an invalid database URL. It shows no part of the text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{shown}` is not a valid database URL: {reason}; expected {ALLOWED}")]
+#[error("the database URL is invalid: {reason}; expected {ALLOWED}")]
 pub struct InvalidDatabaseUrl {
-    /// The URL, with its password masked.
-    pub shown: String,
     /// What is wrong with it.
     pub reason: String,
-}
-
-/// Returns the URL without its password and parameters, even if it cannot be parsed.
-///
-/// Everything between the user and the last `@` counts as the password. Without an `@`, a port that
-/// is not a number counts as one. Of a command line or a connection string, at most a host is
-/// shown.
-#[must_use]
-pub(crate) fn mask(text: &str) -> String {
-    if text.starts_with("sqlite:") {
-        // The question mark in a canonical Windows path does not start the parameters.
-        return mask_url(&text.replacen(r"\\?\", "", 1));
-    }
-    if !has_words_or_settings(text) {
-        return mask_url(text);
-    }
-    match parse_mysql_url(text) {
-        Ok(url) => url.shown,
-        Err(_) => mask_urls(text),
-    }
-}
-
-/// Whether `text` has several words, or settings other than the parameters of a URL.
-fn has_words_or_settings(text: &str) -> bool {
-    let before_parameters = text.split('?').next().unwrap_or_default();
-    text.trim().contains(char::is_whitespace) || before_parameters.contains(['=', ';', '"'])
-}
-
-/// Like [`mask`], for text that has the form of a URL.
-fn mask_url(text: &str) -> String {
-    let is_scheme = |scheme: &str| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    let (scheme, rest) = match text
-        .split_once("://")
-        .filter(|(scheme, _)| is_scheme(scheme))
-    {
-        Some((scheme, rest)) => (format!("{scheme}://"), rest),
-        None => (String::new(), text),
-    };
-    let without_parameters =
-        |text: &str| text.split(['?', '#']).next().unwrap_or_default().to_owned();
-    let Some((secret, place)) = rest.rsplit_once('@') else {
-        let place = without_parameters(rest);
-        // The text has no `@`, but may still contain a password, as in `mysql://user:secret`. So
-        // split a URL at its first colon, and hide the rest below unless it is a port. An IPv6 host
-        // in brackets has colons of its own, so split that at the last colon.
-        let is_url = !scheme.is_empty() && !place.starts_with('[');
-        let after_host = if is_url {
-            place.split_once(':')
-        } else {
-            place.rsplit_once(':')
-        };
-        let starts_with_drive = place.get(1..3) == Some(r":\");
-        let is_path = place.starts_with("sqlite:")
-            || scheme == "sqlite://" && (place.starts_with('/') || starts_with_drive);
-        let after_host = after_host.filter(|_| !is_path && !place.ends_with(']'));
-        return match after_host {
-            Some((host, port)) if !is_port_and_hosts(port) => {
-                format!("{scheme}{host}:***")
-            }
-            _ => format!("{scheme}{place}"),
-        };
-    };
-    if secret.contains('?') && secret.contains('=') {
-        // Hide everything after the scheme, because the `@` may be inside a parameter such as a
-        // password.
-        return format!("{scheme}***");
-    }
-    let user = match secret.split_once(':') {
-        Some((user, _)) => format!("{user}:***"),
-        None => secret.to_owned(),
-    };
-    format!("{scheme}{user}@{}", without_parameters(place))
-}
-
-/// Whether the text after the first colon is a port, optionally followed by more hosts. Anything
-/// else may be a password.
-fn is_port_and_hosts(text: &str) -> bool {
-    let hosts = text.split('/').next().unwrap_or_default();
-    let Some((port, others)) = hosts.split_once(',') else {
-        return is_port(hosts);
-    };
-    let has_database = text.contains('/');
-    is_port(port)
-        && has_database
-        && others
-            .split(',')
-            .all(|host| parse_host_and_port(host).is_ok())
 }
 
 /// Parses one host of a list.
@@ -253,10 +179,6 @@ fn parse_host_and_port(text: &str) -> Result<(String, u16), String> {
         host.ok_or_else(wrong)?.to_owned(),
         url.port().unwrap_or(3306),
     ))
-}
-
-fn is_port(text: &str) -> bool {
-    text.len() <= 5 && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
@@ -288,34 +210,38 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
     if url.path().trim_matches('/').is_empty() {
         return Err("it names no database".into());
     }
-    for (name, _) in url.query_pairs() {
-        if !KNOWN_MYSQL_URL_PARAMETERS
+    let is_known = |name: &str| {
+        KNOWN_MYSQL_URL_PARAMETERS
             .split(", ")
             .any(|known| known == name)
-        {
-            // Hide a name that may be a part of the password.
-            let is_hidden = name.contains('@') || has_words_or_settings(rest);
-            let shown = if is_hidden { "***" } else { &*name };
-            return Err(format!(
-                "the parameter `{shown}` is unknown (supported: {KNOWN_MYSQL_URL_PARAMETERS})"
-            ));
-        }
+    };
+    if let Some(index) = url.query_pairs().position(|(name, _)| !is_known(&name)) {
+        let number = index + 1;
+        return Err(format!(
+            "parameter {number} is unknown (supported: {KNOWN_MYSQL_URL_PARAMETERS})"
+        ));
     }
     // Replace the driver's error message, because it may contain a secret from the URL.
-    let options: MySqlConnectOptions = with_first_host
-        .parse()
-        .map_err(|_| String::from("a part of it cannot be read"))?;
-    // A password may have been pasted after the URL, and become a part of the database's name. If
-    // it has an `@`, its end has become the host.
-    let is_host_in_secret = login.contains(" -") && url.port().is_none();
-    let shown =
-        Some(mask_url(text)).filter(|shown| !has_words_or_settings(shown) && !is_host_in_secret);
+    let mut options: MySqlConnectOptions =
+        with_first_host.parse().map_err(|_| UNREADABLE_MESSAGE)?;
+    let parameter = |names: [&str; 2]| {
+        let pairs = url
+            .query_pairs()
+            .filter(|(name, _)| names.contains(&&**name));
+        pairs.last().map(|(_, value)| value.into_owned())
+    };
+    let authorities = parameter(["ssl-ca", "sslca"]).map(PathBuf::from);
+    // The driver's default mode would ignore the file, and accept any certificate or none.
+    if authorities.is_some() && parameter(["ssl-mode", "sslmode"]).is_none() {
+        options = options.ssl_mode(MySqlSslMode::VerifyIdentity);
+    }
     // Turn off the driver's statement log, because statements contain hundreds of rows.
     Ok(MySqlUrl {
         options: Box::new(options.disable_statement_logging()),
         other_hosts,
-        shown: shown.unwrap_or_else(|| mask_urls(text)),
-        may_have_pasted_secret: has_words_or_settings(rest),
+        shown: shown_url(text),
+        shown_once_accepted: Arc::default(),
+        authorities,
     })
 }
 

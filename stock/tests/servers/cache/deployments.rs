@@ -11,56 +11,6 @@ const SECRET: &str = "ABCDEFGHIJKLM";
 pub(crate) const UNUSABLE: &str = "Redis cannot be used";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_warns_if_its_redis_has_the_records_of_another_database() {
-    let redis = RedisServer::start().await.unwrap();
-    let port = redis.port().to_string();
-    let start = async |database: &'static str, db: &'static str, repository: &'static str| {
-        let redis = [
-            ("REDIS_HOST", "127.0.0.1"),
-            ("REDIS_PORT", &*port),
-            ("REDIS_DB", db),
-        ];
-        let own = [
-            ("DATABASE_URL", database),
-            ("STOCK_REPOSITORY", repository),
-            ("RUST_LOG", "info"),
-        ];
-        let service = Service::start(&[redis, own].concat()).await;
-        if repository != "resident" {
-            eventually(async || service.figure("stock_cache_connected").await > 0.5).await;
-        }
-        service
-    };
-    let warning = "the records of another database";
-    for (database, db, repository) in [
-        ("sqlite:production.db", "0", "redlock"),
-        ("sqlite:production.db", "0", "resident"),
-        ("sqlite:staging.db", "1", "redlock"),
-    ] {
-        let said = start(database, db, repository).await.log();
-        assert!(!said.contains(warning), "{said}");
-    }
-    for repository in ["redlock", "resident"] {
-        let service = start("sqlite:staging.db", "0", repository).await;
-        eventually(async || service.log().contains(warning)).await;
-        let said = service.log();
-        assert!(
-            said.contains("sqlite:production.db") && said.contains("sqlite:staging.db"),
-            "{said}"
-        );
-    }
-    // The database has moved to another address.
-    let settings = [("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &*port)];
-    assert!(run(&["cache", "clear"], &settings).await.status.success());
-    assert!(
-        !start("sqlite:staging.db", "0", "redlock")
-            .await
-            .log()
-            .contains(warning)
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_redis_password_may_have_any_character_and_is_shown_nowhere() {
     let redis = RedisServer::start().await.unwrap();
     let password: String = (' '..='~').chain("%41%zz+ä€😀".chars()).collect();

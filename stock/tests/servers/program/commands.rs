@@ -287,3 +287,53 @@ async fn instances_keep_selling_while_the_list_of_lock_nodes_changes() {
         late.is_problem(409, "insufficient_stock");
     }
 }
+
+#[tokio::test]
+async fn another_spelling_or_password_is_the_same_lock_node() {
+    let serve = async |folder: &TempDir, nodes: &str| {
+        Service::start_in(folder, &[("REDLOCK_NODES", nodes)])
+            .await
+            .kill();
+    };
+    for (first, second, other) in [
+        (
+            "unix:///nowhere.sock?pass=a",
+            "redis+unix:///nowhere.sock?pass=b",
+            "unix:///nowhere.sock?db=1",
+        ),
+        (
+            "redis://127.0.0.1:1",
+            "redis://127.0.0.1:1/0",
+            "redis://127.0.0.1:1/1",
+        ),
+        (
+            "redis://127.0.0.1:1/0",
+            "redis://:pw@127.0.0.1:1",
+            "redis://127.0.0.1:2",
+        ),
+    ] {
+        let backend = Backend::sqlite().await;
+        let folder = TempDir::new().unwrap();
+        std::os::unix::fs::symlink(
+            backend.url.trim_start_matches("sqlite:"),
+            folder.path().join("stock.db"),
+        )
+        .unwrap();
+        serve(&folder, first).await;
+        // An earlier release has stored only the list. The new password can then no longer match.
+        if !first.contains("pass=") {
+            backend
+                .run_sql("DELETE FROM stock_facts WHERE name = 'lock_nodes'")
+                .await;
+        }
+        serve(&folder, second).await;
+        serve(&folder, first).await;
+        let refused = run(
+            &folder,
+            &["serve", "--bind", "127.0.0.1:0"],
+            &[("REDLOCK_NODES", other)],
+        )
+        .await;
+        assert_eq!(refused.status.code(), Some(2), "{refused:?}");
+    }
+}

@@ -13,8 +13,6 @@ use crate::support::backends::Backend;
 use crate::support::program::{Service, run};
 use crate::support::service::Client;
 
-const OTHER_DATABASE: &str = "the records of another database";
-
 /// Starts an instance, and waits until it uses this Redis.
 async fn with_cache(url: &str, redis: &RedisServer) -> Service {
     let port = redis.port().to_string();
@@ -164,22 +162,6 @@ async fn a_cluster_sentinel_or_sharded_redis_as_the_cache_is_reported_as_such() 
         let service = Service::start(&settings).await;
         eventually(async || service.log().contains(name)).await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_cache_identifies_a_database_by_its_server_and_not_by_its_address() {
-    let redis = RedisServer::start().await.unwrap();
-    let original = SqlServer::start().await.unwrap();
-    let clone = SqlServer::start().await.unwrap();
-    let address = Proxy::start(original.addr()).await;
-    let url = format!("mysql://root@{}/test", address.addr());
-    for url in [&original.url("test"), &url] {
-        let said = with_cache(url, &redis).await.log();
-        assert!(!said.contains(OTHER_DATABASE), "{said}");
-    }
-    address.lead_to(clone.addr());
-    let service = with_cache(&url, &redis).await;
-    eventually(async || service.log().contains(OTHER_DATABASE)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -174,12 +174,22 @@ async fn a_database_may_have_spaces_but_a_password_that_is_pasted_after_it_is_no
         server.query("", &grant).await.unwrap();
         let output = migrate(&format!("mysql://{app}/{name}")).await;
         assert!(output.status.success(), "{output:?}");
+        let said = migrate(&format!("mysql://root@{address}/{name}"))
+            .await
+            .stdout;
+        assert_eq!(
+            said,
+            format!("mysql://{address}/{name} is up to date\n").as_bytes()
+        );
     }
 
     let mut texts = testkit::pasted_passwords("mysql", &mut testkit::seeded_rng());
     let password = testkit::PASSWORD_ENDS.concat();
     let paths = [
         format!("shop password {password}"),
+        format!("shop,{password}"),
+        format!("test?charset={password}"),
+        format!("test?timezone={password}"),
         format!("a=b?charset=utf8mb4 -p{password}"),
         format!("shop\n{}", password.repeat(30)),
     ];
@@ -201,6 +211,23 @@ async fn a_database_may_have_spaces_but_a_password_that_is_pasted_after_it_is_no
                 "{start}/{path}: {said}"
             );
         }
+    }
+}
+
+/// The server repeats the user, and truncates a long one.
+#[tokio::test]
+async fn a_rejected_login_does_not_show_the_user() {
+    let backend = Backend::mariadb().await;
+    for user in [format!("stock%3A{PART}"), PART.repeat(20)] {
+        let url = backend.url.replace("root@", &format!("{user}@"));
+        let output = run(
+            &["migrate"],
+            &[("DATABASE_URL", &url), ("RUST_LOG", "trace")],
+        )
+        .await;
+        let said = String::from_utf8(output.stderr).unwrap();
+        assert!(said.contains("rejected the login"), "{said}");
+        assert_hidden(&said, "migrate");
     }
 }
 

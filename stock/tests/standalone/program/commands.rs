@@ -68,7 +68,7 @@ async fn stock_config_shows_each_setting_with_its_source_and_hides_secrets() {
         ("STOCK_MIGRATE", json!("off"), "flag", "flag --migrate"),
         (
             "DATABASE_URL",
-            json!("mysql://me:***@h/d"),
+            json!("mysql://h/d"),
             "env",
             "env DATABASE_URL",
         ),
@@ -167,7 +167,7 @@ async fn errors_of_commands_say_what_to_do() {
         (
             &["locks", "adopt", "--redlock-nodes", "localhost:6379"],
             2,
-            "` cannot be used: it is not a valid URL",
+            "REDLOCK_NODES cannot be used: invalid lock node URL 1 of 1",
         ),
         (
             &["locks", "adopt", "--redlock-nodes=redis://a,redis://a"],
@@ -179,9 +179,9 @@ async fn errors_of_commands_say_what_to_do() {
         (
             &["import", "-", "--column", "sku=Artikel", "quantity=Bestand"],
             2,
-            "unexpected argument 'quantity=***' found",
+            "unexpected argument 'quantity=Bestand' found",
         ),
-        (&["import", "-", " "], 2, "unexpected argument '***' found"),
+        (&["import", "-", " "], 2, "unexpected argument ' ' found"),
         (
             &["cache", "clear", "--redis-host", "localhost:6379"],
             2,
@@ -366,4 +366,19 @@ async fn the_json_log_has_the_status_and_error_code_of_a_request() {
         (&answered["span"]["code"], &answered["span"]["status"]),
         (&json!("not_found"), &json!(404))
     );
+}
+
+#[tokio::test]
+async fn without_a_default_database_an_existing_file_still_opens() {
+    let folder = TempDir::new().unwrap();
+    let off = [("STOCK_CREATE_DEFAULT_DATABASE", "off")];
+    assert_eq!(
+        run(&folder, &["migrate"], &off).await.status.code(),
+        Some(2)
+    );
+    assert!(!folder.path().join("stock.db").exists());
+    let named = ["migrate", "--database-url", "sqlite:stock.db"];
+    for args in [&["config"][..], &named, &["migrate"]] {
+        assert!(run(&folder, args, &off).await.status.success(), "{args:?}");
+    }
 }

@@ -247,17 +247,17 @@ async fn the_demo_rejects_invalid_settings_and_shows_the_allowed_values() {
         (
             &[],
             &[("DATABASE_URL", "postgres://me:hush@h/d")],
-            &["DATABASE_URL", "me:***@h", "mysql://"],
+            &["DATABASE_URL", "no supported scheme", "mysql://"],
         ),
         (
             &[],
             &[("REDLOCK_NODES", "redis://h:1,,")],
-            &["REDLOCK_NODES", "redis://h:", "redis://host:port"],
+            &["REDLOCK_NODES", "entry 2", "redis://host:port"],
         ),
         (
             &[],
             &[("REDLOCK_NODES", "http://:hush@h:1")],
-            &["REDLOCK_NODES", "http://***@h:1", "expected redis://"],
+            &["REDLOCK_NODES", "URL 1 of 1", "expected redis://"],
         ),
     ] {
         let output = demo(args, variables).await;
@@ -276,8 +276,35 @@ async fn the_demo_reports_an_unreachable_database_with_its_url_and_the_cause() {
     let output = demo(&["--repository", "row-lock"], &variables).await;
     let message = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(1), "{message}");
-    for part in ["mysql://me:***@127.0.0.1:1/stock", "unavailable", "refused"] {
+    for part in ["mysql://127.0.0.1:1/stock", "unavailable", "refused"] {
         assert!(message.contains(part), "{message} lacks {part}");
     }
     assert!(!message.contains("hush"), "{message}");
+}
+
+#[tokio::test]
+async fn the_demo_refuses_a_database_with_other_records_than_its_own() {
+    let backend = crate::support::backends::Backend::sqlite().await;
+    let database = [("DATABASE_URL", &*backend.url)];
+    let records = "INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock) VALUES (7, 7, 0, 0, 0)";
+    backend.run_sql(records).await;
+    backend
+        .run_sql("INSERT INTO stock_skus (sku, variant_id) VALUES ('DEMO-0A1B2C-CAP-RED', 7)")
+        .await;
+    let args = ["--seconds", "1", "--buyers", "4"];
+    assert!(demo(&args, &database).await.status.success());
+    let entries = "SELECT COUNT(*) FROM product_stock_logs";
+    let before = backend.run_sql(entries).await;
+    for change in [
+        "UPDATE stock_skus SET sku = 'DEMO-CAR'",
+        "DELETE FROM stock_skus",
+    ] {
+        backend
+            .run_sql(&format!("{change} WHERE variant_id = 7"))
+            .await;
+        let output = demo(&args, &database).await;
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+        assert_says(&output, &["DATABASE_URL", "other records"]);
+        assert_eq!(backend.run_sql(entries).await, before);
+    }
 }

@@ -121,3 +121,27 @@ async fn a_fatal_error_is_logged_as_json_if_the_log_format_is_json() {
         assert!(message.contains(cause), "{message}");
     }
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn the_log_has_colours_on_a_terminal_unless_no_color_is_set() {
+    let folder = TempDir::new().unwrap();
+    let line = format!(
+        "'{}' serve --database-url sqlite:no/such.db",
+        crate::support::program::STOCK
+    );
+    for (no_color, has_colours) in [("", true), ("1", false)] {
+        let mut terminal = tokio::process::Command::new("script");
+        terminal
+            .args(["--quiet", "-c", &line, "/dev/null"])
+            .current_dir(&folder);
+        terminal.env_clear().envs([
+            ("TERM", "xterm"),
+            ("NO_COLOR", no_color),
+            ("STOCK_BIND", "127.0.0.1:0"),
+        ]);
+        let screen = String::from_utf8(terminal.output().await.unwrap().stdout).unwrap();
+        assert!(screen.contains("starting"), "{screen}");
+        assert_eq!(screen.contains('\x1b'), has_colours, "{screen}");
+    }
+}

@@ -96,7 +96,10 @@ async fn no_command_shows_the_password_in_a_pasted_command_line_or_connection_st
         ("DATABASE_URL", "mysql"),
     ] {
         for text in testkit::pasted_passwords(scheme, &mut rng) {
-            for args in [&["config"][..], &["config", &text]] {
+            for args in [
+                &["config"][..],
+                &["config", "--api-token", "a", "--redis-host", &text],
+            ] {
                 let output = run(args, &[(variable, &text)]).await;
                 let said = format!("{output:?}");
                 let is_shown = testkit::PASSWORD_ENDS.iter().any(|end| said.contains(end));

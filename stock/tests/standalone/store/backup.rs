@@ -1,10 +1,15 @@
 //! `stock backup` and `stock restore`.
 
-use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::{fs, io};
 
+use rustix::process::{Pid, Signal, kill_process};
+use sqlx::sqlite::SqliteConnectOptions;
+use sqlx::{ConnectOptions as _, Connection as _, Executor as _};
 use tempfile::TempDir;
+use testkit::eventually;
 
-use crate::support::command::run;
+use crate::support::command::{command, run};
 use crate::support::program::Service;
 
 /// Runs the program, and checks its status and a part of what it says.
@@ -62,7 +67,13 @@ async fn a_database_that_is_damaged_or_missing_is_restored() {
 async fn a_failed_backup_or_restore_reports_its_cause_and_changes_nothing() {
     let folder = TempDir::new().unwrap();
     let path = |name| folder.path().join(name);
-    expect(&folder, &["backup", "copy.db"], 1, "no file stock.db").await;
+    expect(
+        &folder,
+        &["backup", "copy.db"],
+        1,
+        "stock.db to copy.db: there is no such file",
+    )
+    .await;
     expect(&folder, &["migrate"], 0, "").await;
     let database = fs::read(path("stock.db")).unwrap();
     fs::write(path("empty.db"), "").unwrap();
@@ -72,7 +83,10 @@ async fn a_failed_backup_or_restore_reports_its_cause_and_changes_nothing() {
         (["backup", "stock.db"], "exists"),
         (["backup", "text.db"], "exists"),
         (["backup", "missing/copy.db"], "cannot write in"),
-        (["restore", "missing.db"], "no file missing.db"),
+        (
+            ["restore", "missing.db"],
+            "from missing.db: there is no such file",
+        ),
         (["restore", "empty.db"], "no stock tables"),
         (["restore", "text.db"], "not a database"),
         (["restore", "half.db"], "malformed"),
@@ -89,4 +103,113 @@ async fn a_failed_backup_or_restore_reports_its_cause_and_changes_nothing() {
             "{name}"
         );
     }
+}
+
+#[tokio::test]
+async fn a_restore_makes_the_cursors_of_the_feed_invalid() {
+    let folder = TempDir::new().unwrap();
+    let program = Service::start_in(&folder, &[]).await;
+    program.client.make(1, 5).await;
+    expect(&folder, &["backup", "copy.db"], 0, "").await;
+    program.client.make(2, 5).await;
+    let head = program.client.get("/v1/changes").await.ok();
+    program.kill();
+    expect(&folder, &["restore", "copy.db"], 0, "").await;
+
+    let program = Service::start_in(&folder, &[]).await;
+    for variant in 3..6 {
+        program.client.make(variant, 5).await;
+    }
+    let path = format!(
+        "/v1/changes?after={}",
+        head["next_cursor"].as_str().unwrap()
+    );
+    assert_eq!(program.client.get(&path).await.status, 410);
+}
+
+fn hidden_copies(folder: &TempDir) -> usize {
+    let names = fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name());
+    names
+        .filter(|name| name.to_string_lossy().starts_with(".stock-copy-"))
+        .count()
+}
+
+#[tokio::test]
+async fn an_interrupted_backup_or_restore_leaves_no_hidden_copy() {
+    let folder = TempDir::new().unwrap();
+    expect(&folder, &["migrate"], 0, "").await;
+    expect(&folder, &["backup", "copy.db"], 0, "").await;
+    // These locks make both commands wait for their source.
+    let mut locks = Vec::new();
+    for file in ["stock.db", "copy.db"] {
+        let options = SqliteConnectOptions::new().filename(folder.path().join(file));
+        let mut connection = options.connect().await.unwrap();
+        connection
+            .execute("PRAGMA journal_mode = DELETE; BEGIN EXCLUSIVE")
+            .await
+            .unwrap();
+        locks.push(connection);
+    }
+    for (args, signal, left) in [
+        (["backup", "new.db"], Signal::INT, 0),
+        (["restore", "copy.db"], Signal::TERM, 0),
+        (["backup", "new.db"], Signal::KILL, 1),
+    ] {
+        let mut child = command(&folder, &args).spawn().unwrap();
+        let pid = child.id().unwrap();
+        let has_copy = |entry: io::Result<fs::DirEntry>| {
+            let path = entry.unwrap().path();
+            path.join("copy").exists() || (path.is_file() && path.extension().is_none())
+        };
+        eventually(async || fs::read_dir(&folder).unwrap().any(has_copy)).await;
+        if signal == Signal::KILL {
+            // Another run must leave the copy of a living one alone.
+            expect(&folder, &["restore", "missing.db"], 1, "no such file").await;
+            assert_eq!(hidden_copies(&folder), 1);
+        }
+        kill_process(Pid::from_raw(pid.cast_signed()).unwrap(), signal).unwrap();
+        assert!(!child.wait().await.unwrap().success());
+        assert_eq!(hidden_copies(&folder), left, "{args:?} {signal:?}");
+    }
+    for connection in locks {
+        connection.close().await.unwrap();
+    }
+    fs::write(
+        folder.path().join(".stock-copy-Ab12Cd"),
+        "from an earlier release",
+    )
+    .unwrap();
+    expect(&folder, &["backup", "new.db"], 0, "").await;
+    assert_eq!(hidden_copies(&folder), 0);
+}
+
+#[tokio::test]
+async fn only_its_owner_can_read_a_new_database_and_an_existing_one_keeps_its_mode() {
+    let folder = TempDir::new().unwrap();
+    let mode = |name| {
+        folder
+            .path()
+            .join(name)
+            .metadata()
+            .unwrap()
+            .permissions()
+            .mode()
+            & 0o777
+    };
+    let program = Service::start_in(&folder, &[]).await;
+    expect(&folder, &["backup", "copy.db"], 0, "").await;
+    assert_eq!(
+        ["stock.db", "stock.db-wal", "copy.db"].map(mode),
+        [0o600; 3]
+    );
+    program.kill();
+    fs::set_permissions(
+        folder.path().join("stock.db"),
+        PermissionsExt::from_mode(0o640),
+    )
+    .unwrap();
+    expect(&folder, &["migrate"], 0, "").await;
+    assert_eq!(mode("stock.db"), 0o640);
 }

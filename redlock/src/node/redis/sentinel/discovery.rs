@@ -282,7 +282,8 @@ impl Discovery<'_> {
             _ => HostFailure::no_response("Sentinel", sentinel),
         };
         let sentinels = self.board.url.sentinels.iter().zip(reports);
-        combine_failures(&sentinels.map(failure).collect::<Vec<_>>())
+        let failures = sentinels.map(|report| failure(report).of_node(&self.board.url.name));
+        combine_failures(&Vec::from_iter(failures))
     }
 }
 

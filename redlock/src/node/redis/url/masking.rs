@@ -1,141 +1,105 @@
-//! Hides anything in a URL, or in text pasted in its place, that may be a secret.
+//! What messages may show of a URL, an argument or a server's error. Any other part may be a
+//! secret.
 
-use super::text::{is_address_list, is_unambiguous_address_list, scheme, split_urls};
-use crate::protocol::truncation::truncate_for_message;
+use super::text::authority_and_path;
 
-/// Returns a list of URLs in a form that is safe for messages, with users, passwords and parameters
-/// masked.
+/// Returns the scheme, hosts and path of a URL that its parser has accepted, with `***` for a part
+/// that is not plain. Of any other text, show nothing.
 #[must_use]
-pub fn mask_urls(list: &str) -> String {
-    split_urls(list)
-        .into_iter()
-        .map(masked)
-        .collect::<Vec<_>>()
-        .join(",")
+pub fn shown_url(url: &str) -> String {
+    let url = url.trim();
+    let scheme = url.split(':').next().unwrap_or_default();
+    let (authority, path) = authority_and_path(url);
+    let authority = Vec::from_iter(authority.split(',').map(str::trim)).join(",");
+    let hosts = authority.rsplit('@').next().unwrap_or_default();
+    // In `redis://host:6379 -a pass@word`, the host is `word`.
+    if authority.contains(char::is_whitespace) || !is_plain(hosts, ":,[]") {
+        format!("{scheme}://***")
+    } else if is_plain(path, "") {
+        format!("{scheme}://{hosts}{path}")
+    } else {
+        format!("{scheme}://{hosts}/***")
+    }
 }
 
-/// Masks an unexpected `argument` where a usage error quotes it, if it has several words or a
-/// setting, as a pasted command line or connection string does.
+/// Whether `text` has only letters, digits, `_./%-` and these other `marks`.
 #[must_use]
-pub fn mask_argument(message: &str, argument: &str) -> String {
-    if !argument.contains(char::is_whitespace) && !argument.contains(['=', ':']) {
-        return message.to_owned();
-    }
-    // Keep the name of a setting, but not the start of a password such as `c2VjcmV0==`.
-    let (name, value) = argument.split_once('=').unwrap_or_default();
-    let is_word = |text: &str| !text.is_empty() && text.chars().all(char::is_alphanumeric);
-    let is_lower_case =
-        !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');
-    let shown = if (is_lower_case && !value.starts_with('=')) || (is_word(name) && is_word(value)) {
-        format!("{name}=***")
-    } else {
-        "***".to_owned()
-    };
-    message
-        .replace(&format!("'{argument}'"), &format!("'{shown}'"))
-        .replace(&format!("'-- {argument}'"), &format!("'-- {shown}'"))
+pub fn is_plain(text: &str, marks: &str) -> bool {
+    let is_allowed = |c: char| c.is_alphanumeric() || "_./%-".contains(c) || marks.contains(c);
+    text.chars().all(is_allowed)
 }
 
-/// Returns `url` with only its scheme, hosts, ports and path visible, as far as they are well
-/// formed. Text that cannot be a URL is not shown at all.
-pub(super) fn masked(url: &str) -> String {
-    let (scheme, rest) = url.split_at(scheme(url).map_or(0, |scheme| scheme.len() + 3));
-    let (login, place) = rest.split_at(rest.rfind('@').map_or(0, |at| at + 1));
-    let has_several_words = scheme.is_empty() && rest.trim().contains(char::is_whitespace);
-    if (has_several_words && !is_unambiguous_address_list(rest))
-        || may_end_within_secret(scheme, login)
-    {
-        return format!("{scheme}***");
-    }
-    let start = mistyped_scheme_length(place);
-    let (visible, hidden) = place.split_at(start + visible_length(scheme, login, &place[start..]));
-    let login = if login.is_empty() { "" } else { "***@" };
-    let hidden = match hidden.trim_end().chars().next() {
-        None => String::new(),
-        Some(mark) if "?#/:=,;&".contains(mark) => format!("{mark}***"),
-        Some(_) if visible.is_empty() => "***".to_owned(),
-        Some(_) => " ***".to_owned(),
-    };
-    truncate_for_message(&format!("{scheme}{login}{visible}{hidden}"))
+/// Whether an argument has a login, a URL or PEM text.
+#[must_use]
+pub fn may_be_secret(argument: &str) -> bool {
+    ["@", "://", "-----BEGIN", "-----END"]
+        .iter()
+        .any(|sign| argument.contains(sign))
 }
 
-/// Whether the `@` at the end of `login` may be inside the value of a flag or a parameter, so that
-/// the text after it is secret too.
-fn may_end_within_secret(scheme: &str, login: &str) -> bool {
-    let after_separator = login.split_once(['?', ',', ';', '&']).unwrap_or_default().1;
-    let (user, _) = login.split_once(':').unwrap_or((login, ""));
-    login.contains(char::is_whitespace)
-        || after_separator.contains('=')
-        || login.to_ascii_lowercase().contains("password=")
-        || (scheme.is_empty() && user.contains(['=', '"']))
-}
-
-/// The length of `place` up to the end of a scheme that lacks a slash or its colon, as in `redis:/`
-/// and `a,redis//`. Zero if there is none.
-fn mistyped_scheme_length(place: &str) -> usize {
-    let (before, after) = place.split_once('/').unwrap_or_default();
-    let last = before.rsplit(',').next().unwrap_or(before);
-    let is_scheme = last.starts_with("redis") && (last.ends_with(':') || after.starts_with('/'));
-    if is_scheme && is_address_list(&before.replace('+', "")) {
-        place.len() - after.trim_start_matches('/').len()
-    } else {
-        0
-    }
-}
-
-/// The length of the hosts and the path at the start of `place`, the part of a URL after its login.
-fn visible_length(scheme: &str, login: &str, place: &str) -> usize {
-    let length_before = |text: &str, marks: &str| {
-        let is_end = |c: char| c.is_whitespace() || marks.contains(c);
-        text.find(is_end).unwrap_or(text.len())
-    };
-    let (hosts, rest) = place.split_at(place.find(['/', '?', '#']).unwrap_or(place.len()));
-    let takes_several_hosts = scheme.contains('+') && !login.is_empty();
-    let is_well_formed = hosts.is_empty()
-        || is_unambiguous_address_list(hosts)
-        || (takes_several_hosts && is_address_list(hosts));
-    if !is_well_formed {
-        // Show only the first host. Without a login, a malformed port may be a password.
-        let marks = if login.is_empty() { ":=,;&" } else { "=,;&" };
-        let first_word = &hosts[..length_before(hosts, "")];
-        let host = &hosts[..length_before(hosts, marks)];
-        return if is_unambiguous_address_list(first_word) {
-            first_word.len()
-        } else if !scheme.is_empty() || !login.is_empty() || is_address_list(host) {
-            host.len()
-        } else {
-            0
+/// Hides the `quoted` texts in a usage error if they may be secret, or are part of an argument
+/// that follows one of the `secret_flags`. Says which of the `arguments` it has hidden.
+#[must_use]
+pub fn hide_secret_arguments(
+    mut message: String,
+    quoted: impl Iterator<Item = String>,
+    arguments: &[String],
+    secret_flags: &[&str],
+) -> String {
+    let (mut secrets, mut others) = (Vec::new(), Vec::new());
+    let (mut is_flag_value, mut may_continue) = (false, false);
+    for (number, argument) in (1..).zip(arguments) {
+        let (flag, value) = match argument.split_once('=') {
+            Some((flag, value)) if flag.starts_with("--") && is_plain(flag, "") => (flag, value),
+            _ => ("", &**argument),
         };
-    }
-    if hosts.is_empty() || scheme.to_ascii_lowercase().contains("sentinel") {
-        return hosts.len() + length_before(rest, "?#:=,;&");
-    }
-    let path = &rest[..length_before(rest, "?#")];
-    let is_database = path
-        .bytes()
-        .all(|byte| byte == b'/' || byte.is_ascii_digit());
-    hosts.len() + if is_database { path.len() } else { 0 }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn masking_a_url_list_hides_credentials_and_query_parameters() {
-        for (list, shown) in [
-            ("redis://h:1,,", "redis://h:1,,"),
-            ("redis://me:12,cret", "redis://me:***"),
-            (
-                "redis://:a,b@h:1,rediss://me:c@i/2",
-                "redis://***@h:1,rediss://***@i/2",
-            ),
-            (
-                "redis+sentinel://h:1,[::1]:2/locks?sentinel_password=a,,b",
-                "redis+sentinel://h:1,[::1]:2/locks?***",
-            ),
-        ] {
-            assert_eq!(mask_urls(list), shown);
+        others.push(flag);
+        // A secret without quotes can be several arguments, but a URL is only one.
+        let follows_flag = is_flag_value || (may_continue && !argument.starts_with("--"));
+        may_continue = follows_flag && !argument.contains("://");
+        is_flag_value = secret_flags.contains(&&**argument);
+        let is_secret = follows_flag || may_be_secret(value) || secret_flags.contains(&flag);
+        if is_secret {
+            secrets.push((number, value));
+        } else {
+            others.push(value);
         }
     }
+    for text in quoted.filter(|text| !text.is_empty() && !others.contains(&&**text)) {
+        let shown = match secrets.iter().find(|(_, secret)| secret.contains(&text)) {
+            Some((number, _)) => format!("'***' (argument {number})"),
+            None if may_be_secret(&text) => "'***'".to_owned(),
+            None => continue,
+        };
+        message = message.replace(&format!("'{text}'"), &shown);
+        message = message.replace(&format!("'-- {text}'"), "'-- ***'");
+    }
+    message
+}
+
+/// Removes the user and the password from the `text` of a Redis error.
+#[must_use]
+pub fn without_login(text: &str, user: Option<&str>, password: Option<&str>) -> String {
+    // The echo of an unknown command may have only the start of a long password.
+    let end = text.find(", with args beginning with");
+    let mut text = text[..end.unwrap_or(text.len())].to_owned();
+    if let Some((start, _)) = text.split_once("User ")
+        && let Some((_, end)) = text.rsplit_once(" has no permissions")
+    {
+        text = format!("{start}this user has no permissions{end}");
+    }
+    if let Some(password) = password.filter(|password| !password.is_empty()) {
+        text = text.replace(password, "***");
+    }
+    // Replace only whole words, because a short name such as `app` occurs in others.
+    let Some(user) = user.filter(|user| !user.is_empty()) else {
+        return text;
+    };
+    for (start, _) in text.clone().rmatch_indices(user) {
+        let (before, after) = (&text[..start], &text[start + user.len()..]);
+        if !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric) {
+            text = format!("{before}***{after}");
+        }
+    }
+    text
 }

@@ -1,32 +1,25 @@
 //! Checks the query parameters of a plain URL. Other Redis clients support many that this crate
 //! does not.
 //!
-//! Messages never show a parameter's value, except for a database number, because a value may be a
-//! secret.
+//! Messages name an unknown parameter by its position, because any part may belong to a secret.
 
 use redis::{ConnectionAddr, ConnectionInfo};
 use url::Url;
 
-use super::name::may_have_secret_in_address;
-use super::{SENTINEL_FORM, node_name};
+use super::SENTINEL_FORM;
 
 /// The values with which other clients turn an option off.
 const OFF_VALUES: [&str; 8] = ["0", "f", "false", "n", "no", "off", "disable", "disabled"];
-/// If a parameter's name contains one of these, its value may be a secret.
-const SECRET_NAME_PARTS: [&str; 6] = ["pass", "pwd", "auth", "token", "secret", "key"];
 
 /// Checks the parameters of `url`, which was read as `info`. Returns a warning if some are ignored.
 ///
 /// Fails if another client would read the URL as another database, or as one with TLS.
 pub(super) fn check_parameters(url: &str, info: &ConnectionInfo) -> Result<Option<String>, String> {
-    let mut ignored = IgnoredParameters {
-        may_be_in_secret: may_have_secret_in_address(url),
-        ..IgnoredParameters::default()
-    };
+    let (mut positions, mut names) = (Vec::new(), String::new());
     let Ok(url) = Url::parse(url) else {
         return Ok(None);
     };
-    for (given, value) in url.query_pairs() {
+    for (position, (given, value)) in (1..).zip(url.query_pairs()) {
         let (name, value) = (given.to_lowercase(), value.to_lowercase());
         let is_understood = match (&*name, info.addr()) {
             ("protocol", _) => true,
@@ -36,11 +29,14 @@ pub(super) fn check_parameters(url: &str, info: &ConnectionInfo) -> Result<Optio
             _ => false,
         };
         if !is_understood {
-            ignored.add(&given, &value);
+            positions.push(format!("number {position}"));
+            names += &name;
         }
-        ignored.may_be_in_secret |= SECRET_NAME_PARTS.iter().any(|part| name.contains(part));
     }
-    Ok(ignored.warning(info.addr()))
+    let advice = advice_for_ignored(&names, info.addr());
+    let positions = positions.join(", ");
+    Ok((!positions.is_empty())
+        .then(|| format!("some URL parameters are ignored ({positions}); {advice}")))
 }
 
 /// Returns `true` if the parameter names the URL's database, and `false` if its value is not a
@@ -78,59 +74,26 @@ fn is_tls_parameter_understood(
     match address {
         _ if value.is_empty() => Ok(false),
         _ if OFF_VALUES.contains(&value) => Ok(true),
-        ConnectionAddr::Tcp(..) => {
-            let secure = node_name(address).replacen("redis", "rediss", 1);
-            Err(format!(
-                "the parameter `{name}` does not turn TLS on, so a password would be sent in plain \
-                 text; write {secure}, with the same login and database"
-            ))
-        }
+        ConnectionAddr::Tcp(..) => Err(format!(
+            "the parameter `{name}` does not turn TLS on, so a password would be sent in plain \
+             text; start the URL with rediss://"
+        )),
         ConnectionAddr::TcpTls { .. } => Ok(true),
         _ => Ok(false),
     }
 }
 
-/// The parameters that have no effect.
-#[derive(Default)]
-struct IgnoredParameters {
-    names: Vec<String>,
-    has_unnamed: bool,
-    /// The names of all ignored parameters, in lower case. The warning chooses its advice by them,
-    /// but does not show them.
-    words: String,
-    /// Whether the next parameter may be the rest of a secret with an `&`.
-    may_be_in_secret: bool,
-}
-
-impl IgnoredParameters {
-    fn add(&mut self, name: &str, value: &str) {
-        let is_word = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);
-        let is_plain = name.len() <= 40 && name.bytes().all(is_word) && !value.is_empty();
-        if is_plain && !self.may_be_in_secret {
-            self.names.push(format!("`{name}`"));
-        } else {
-            self.has_unnamed = true;
-        }
-        self.words += &name.to_lowercase();
-    }
-
-    fn warning(mut self, address: &ConnectionAddr) -> Option<String> {
-        if self.has_unnamed {
-            self.names.push("one that is not shown".to_owned());
-        }
-        let mentions = |words: [&str; 2]| words.iter().any(|word| self.words.contains(word));
-        let advice = if mentions(["master", "sentinel"]) {
-            format!("for Sentinels, write {SENTINEL_FORM}")
-        } else if mentions(["ssl", "tls"]) && matches!(address, ConnectionAddr::Tcp(..)) {
-            "the connection is in plain text; for TLS, write rediss://".to_owned()
-        } else if mentions(["user", "pass"]) {
-            "put the login before the host, as in redis://:password@host or \
-             redis://user:password@host"
-                .to_owned()
-        } else {
-            "drop them".to_owned()
-        };
-        let names = self.names.join(", ");
-        (!names.is_empty()).then(|| format!("some URL parameters are ignored ({names}); {advice}"))
+/// Chooses advice by the `names` of the ignored parameters, in lower case.
+fn advice_for_ignored(names: &str, address: &ConnectionAddr) -> String {
+    let mentions = |words: [&str; 2]| words.iter().any(|word| names.contains(word));
+    if mentions(["master", "sentinel"]) {
+        format!("for Sentinels, write {SENTINEL_FORM}")
+    } else if mentions(["ssl", "tls"]) && matches!(address, ConnectionAddr::Tcp(..)) {
+        "the connection is in plain text; for TLS, write rediss://".to_owned()
+    } else if mentions(["user", "pass"]) {
+        "put the login before the host, as in redis://:password@host or redis://user:password@host"
+            .to_owned()
+    } else {
+        "drop them".to_owned()
     }
 }

@@ -33,9 +33,7 @@ impl SentinelUrl {
         if service.is_empty() {
             return Err("the name of the service is missing".to_owned());
         }
-        // Reject a path with `=`, because the user has probably left out the `?` before
-        // `sentinel_password=…`. The password would become part of the service's name, which error
-        // messages show.
+        // The user has probably left out the `?` before `sentinel_password=…`.
         if parts.path.contains('=') {
             return Err("the first parameter lacks its `?`".to_owned());
         }
@@ -43,7 +41,7 @@ impl SentinelUrl {
             .parse()
             .map_err(|_| "the database after the service name is not a number")?;
         let name = NodeName::of(url, format!("{}/{service}", parts.scheme_and_hosts()));
-        let login = parse_sentinel_login(parts.query, name.is_masked())?;
+        let login = parse_sentinel_login(parts.query)?;
         let servers = parts.servers()?;
         let primary = servers[0].redis_settings().clone().set_db(database.into());
         let mut sentinels: Vec<ConnectionInfo> = Vec::new();
@@ -62,32 +60,20 @@ impl SentinelUrl {
     }
 }
 
-fn parse_sentinel_login(
-    query: &str,
-    may_be_in_secret: bool,
-) -> Result<RedisConnectionInfo, String> {
+fn parse_sentinel_login(query: &str) -> Result<RedisConnectionInfo, String> {
     let mut login = RedisConnectionInfo::default();
-    for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
+    let parameters = query.split('&').filter(|parameter| !parameter.is_empty());
+    for (number, parameter) in (1..).zip(parameters) {
         login = match parameter.split_once('=') {
             // Ignore an empty user or password, which an unset variable in a template leaves
             // behind.
             Some(("sentinel_username" | "sentinel_password", "")) => login,
             Some(("sentinel_username", name)) => login.set_username(percent_decode(name)),
             Some(("sentinel_password", password)) => login.set_password(percent_decode(password)),
-            // Do not name an unknown parameter after the password, because it may be the rest of a
-            // password that contains `&`.
-            _ if login.password().is_some() => {
-                let reason = "the parameter after sentinel_password is unknown; in a password \
-                    write `&` as %26";
-                return Err(reason.to_owned());
-            }
-            Some((name, _))
-                if !may_be_in_secret
-                    && name
-                        .bytes()
-                        .all(|byte| byte.is_ascii_alphabetic() || byte == b'_') =>
-            {
-                return Err(format!("the parameter `{name}` is unknown"));
+            Some(_) => {
+                return Err(format!(
+                    "parameter {number} is unknown; in a password write `&` as %26"
+                ));
             }
             _ => return Err("a parameter is not `name=value`".to_owned()),
         };

@@ -136,9 +136,11 @@ async fn ask_seeds(seeds: &[Arc<Host>], url: &ClusterUrl) -> Result<EntryPoint, 
         }
         failures[number] = HostFailure::new("host", seeds[number].info(), error);
     }
-    if url.name.is_masked() {
-        failures.iter_mut().for_each(HostFailure::mask_server);
-    }
+    let failures = Vec::from_iter(
+        failures
+            .into_iter()
+            .map(|failure| failure.of_node(&url.name)),
+    );
     Err(combine_failures(&failures))
 }
 

@@ -10,9 +10,11 @@ use std::time::{Duration, Instant};
 
 use redis::{ConnectionInfo, ErrorKind, RedisError, RedisResult};
 use tokio::sync::Mutex;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::error_chain::chain;
 use crate::redis::connection::{self, ReconnectBackoff};
+use crate::redis_owner::Ownership;
 
 // These tests live inside the crate because they use private items. They need a Redis server.
 #[cfg(all(test, feature = "server-tests"))]
@@ -23,12 +25,13 @@ mod tests {
 /// How long the client waits for a response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
+const OWNERSHIP_RENEWAL_INTERVAL: Duration = Duration::from_millis(500);
+
 /// Provides one connection for all callers.
 #[derive(Debug)]
 pub(super) struct Connector {
     redis: ConnectionInfo,
-    /// The name of the database whose records are resident here.
-    database: Option<String>,
+    ownership: Option<Arc<Ownership>>,
     state: Mutex<ConnectorState>,
 }
 
@@ -48,14 +51,15 @@ pub(super) struct Connection {
     pub(super) run_id: Arc<str>,
     /// The connection's `CLIENT ID` on the server.
     client_id: i64,
+    _renewal: Option<Arc<AbortOnDropHandle<()>>>,
 }
 
 impl Connector {
     /// Creates the connector, which connects on first use.
-    pub(super) fn new(redis: ConnectionInfo, database: Option<String>) -> Self {
+    pub(super) fn new(redis: ConnectionInfo, ownership: Option<Arc<Ownership>>) -> Self {
         Self {
             redis,
-            database,
+            ownership,
             state: Mutex::default(),
         }
     }
@@ -127,15 +131,29 @@ impl Connector {
                 Ok(_) => {}
             }
         }
-        if let Some(database) = &self.database {
-            link.warn_of_other_database(database).await;
+        let mut renewal = None;
+        if let Some(ownership) = &self.ownership {
+            // Only a refusal counts, because a full Redis must still hand out its waiting orders.
+            if ownership.acquire(&mut link.commands).await == Ok(false) {
+                return Err(ownership.refusal());
+            }
+            let task = tokio::spawn(end_when_owner_changes(ownership.clone(), link.clone()));
+            renewal = Some(Arc::new(AbortOnDropHandle::new(task)));
         }
         Ok(Connection {
             link,
             run_id,
             client_id,
+            _renewal: renewal,
         })
     }
+}
+
+async fn end_when_owner_changes(ownership: Arc<Ownership>, mut link: connection::Connection) {
+    while !link.end.is_cancelled() && ownership.renew(&mut link.commands).await != Ok(false) {
+        tokio::time::sleep(OWNERSHIP_RENEWAL_INTERVAL).await;
+    }
+    link.end.cancel();
 }
 
 impl Connection {

@@ -93,8 +93,8 @@ impl ConnectionSlots {
     }
 }
 
-/// Raises the open file limit if it is too low. Returns how many clients fit within the limit, and
-/// warns if that is fewer than `STOCK_CLIENTS`.
+/// Raises the open file limit as far as possible. Returns how many clients fit within the limit,
+/// and warns if that is fewer than `STOCK_CLIENTS`.
 pub(in crate::service) fn fit_clients_to_file_limit(settings: &Settings) -> usize {
     let nodes = settings.nodes().map_or(0, |nodes| nodes.len());
     let reserved = RESERVED_OPEN_FILES
@@ -102,7 +102,8 @@ pub(in crate::service) fn fit_clients_to_file_limit(settings: &Settings) -> usiz
         + settings.database_connections as usize
         + OPEN_FILES_PER_NODE * nodes;
     let needed = settings.clients.saturating_add(reserved);
-    let files = usize::try_from(raise_open_file_limit(needed as u64)).unwrap_or(usize::MAX);
+    let files = rlimit::increase_nofile_limit(u64::MAX).unwrap_or(needed as u64);
+    let files = usize::try_from(files).unwrap_or(usize::MAX);
     let clients = files
         .saturating_sub(reserved)
         .max(MIN_CLIENTS_DESPITE_FILE_LIMIT);
@@ -116,30 +117,4 @@ pub(in crate::service) fn fit_clients_to_file_limit(settings: &Settings) -> usiz
         );
     }
     clients.min(settings.clients)
-}
-
-/// Tries to raise the soft limit if it is below `needed`, and returns the limit now in effect.
-#[cfg(unix)]
-fn raise_open_file_limit(needed: u64) -> u64 {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let current = current.unwrap_or(u64::MAX);
-    if current >= needed {
-        return current;
-    }
-    // Raise the soft limit only to `needed` if there is no hard limit, because macOS rejects an
-    // unlimited soft limit.
-    let raised = maximum.unwrap_or(needed);
-    let limit = Rlimit {
-        current: Some(raised),
-        maximum,
-    };
-    setrlimit(Resource::Nofile, limit).map_or(current, |()| raised)
-}
-
-/// Windows has no such limit for sockets.
-#[cfg(not(unix))]
-fn raise_open_file_limit(needed: u64) -> u64 {
-    needed
 }

@@ -188,7 +188,8 @@ pub(super) async fn connect_to_any_address(
         return Err(StoreError::Unavailable(error));
     }
     let attempts = FuturesUnordered::from_iter(addresses.iter().map(|address| async {
-        let options = options.clone().host(&address.ip().to_string());
+        let options = options.clone().tls_sni_servername(options.get_host());
+        let options = options.host(&address.ip().to_string());
         Some((connect_outside_pools(&options).await.ok()?, options))
     }));
     let mut connected = pin!(attempts.filter_map(std::future::ready));

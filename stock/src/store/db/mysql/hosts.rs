@@ -52,7 +52,7 @@ impl HostFollower {
         data_loss: DataLossSignal,
     ) -> Result<Self, StoreError> {
         let hosts = url.connect_options_per_host();
-        let monitor = |(host, options)| HostMonitor::new(url.clone(), host, options);
+        let monitor = |(host, options)| HostMonitor::new(host, options);
         let mut monitors: Vec<_> = hosts.iter().cloned().enumerate().map(monitor).collect();
         let reports = join_all(monitors.iter_mut().map(|monitor| monitor.check(&[]))).await;
         let checks = reports.iter().cloned();

@@ -11,7 +11,7 @@
 use std::time::Instant;
 
 use sqlx::migrate::{Migrate as _, MigrateError, Migration};
-use sqlx::mysql::{MySqlConnection, MySqlDatabaseError};
+use sqlx::mysql::MySqlConnection;
 use sqlx::{AssertSqlSafe, Executor as _};
 
 use super::status::{FAIL_IF_READ_ONLY, Role, ServerStatus};
@@ -19,6 +19,7 @@ use super::topology::rejects_named_locks;
 use crate::store::StoreError;
 use crate::store::db::migrations;
 use crate::store::db::{DATABASE_RESPONSE_TIMEOUT, with_timeout};
+use crate::store::error::mysql_error_number;
 
 /// Named locks belong to the server, not to the database, and have at most 64 characters. So the
 /// name contains a hash of the database's name. The hash is SHA-2, because MySQL 9 has no MD5.
@@ -120,9 +121,8 @@ async fn apply_new(
     tracing::info!(version, name, "migrating the database");
     let row = sqlx::query(INSERT_UNFINISHED_MIGRATION)
         .bind(version)
-        .bind(name);
-    let digits = migration.checksum.iter().map(|byte| format!("{byte:02x}"));
-    let row = row.bind(digits.collect::<String>());
+        .bind(name)
+        .bind(hex::encode(&migration.checksum));
     row.execute(&mut *connection).await?;
     let started = Instant::now();
     match execute_migration(connection, migration).await {
@@ -153,7 +153,7 @@ async fn resume_interrupted(
     let started = Instant::now();
     match execute_migration(connection, migration).await {
         Err(error)
-            if !error_number(&error)
+            if !mysql_error_number(&error)
                 .is_some_and(|number| ALREADY_EXISTS_ERRORS.contains(&number)) =>
         {
             Err(error)
@@ -197,10 +197,5 @@ async fn mark_finished(
 /// Whether the server itself has rejected a statement. Error numbers in the 2000s and 9000s come
 /// from clients and proxies instead.
 fn is_server_rejection(error: &sqlx::Error) -> bool {
-    error_number(error).is_some_and(|number| !matches!(number, 2000..3000 | 9000..10_000))
-}
-
-fn error_number(error: &sqlx::Error) -> Option<u16> {
-    let reported = error.as_database_error()?;
-    Some(reported.try_downcast_ref::<MySqlDatabaseError>()?.number())
+    mysql_error_number(error).is_some_and(|number| !matches!(number, 2000..3000 | 9000..10_000))
 }

@@ -27,8 +27,8 @@ pub(super) const MAX_IDLE_WITHOUT_PING: Duration = Duration::from_secs(1);
 pub(super) struct HostPools {
     transactions: Connections,
     reads: Connections,
-    /// See [`ServerStatus::database_identity`].
-    pub(super) identity: String,
+    /// The name of the server or of its cluster, regardless of the address used to reach it.
+    pub(super) server_name: String,
 }
 
 /// The connections of one purpose to one host.
@@ -68,7 +68,7 @@ impl HostPools {
         Self {
             transactions,
             reads,
-            identity: status.database_identity(options.get_database().unwrap_or_default()),
+            server_name: status.group.as_ref().unwrap_or(&status.name).clone(),
         }
     }
 

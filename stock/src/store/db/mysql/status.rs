@@ -89,11 +89,6 @@ impl ServerStatus {
             is_donor,
         })
     }
-
-    /// Identifies a database by its server or cluster, regardless of the address used to reach it.
-    pub(super) fn database_identity(&self, database: &str) -> String {
-        format!("{}/{database}", self.group.as_ref().unwrap_or(&self.name))
-    }
 }
 
 /// Derives a server's name from its variables. Only MySQL has a UUID. Otherwise the name includes

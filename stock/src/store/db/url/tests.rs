@@ -7,16 +7,13 @@ fn error(text: &str) -> String {
 }
 
 #[test]
-fn mysql_and_mariadb_urls_are_accepted_and_shown_without_the_password() {
+fn mysql_and_mariadb_urls_are_accepted_and_shown_without_the_login() {
     for scheme in ["mysql", "mariadb"] {
         let url: DatabaseUrl = format!("{scheme}://me:secret@db.example:3307/shop")
             .parse()
             .unwrap();
         assert!(matches!(url, DatabaseUrl::MySql(_)));
-        assert_eq!(
-            url.to_string(),
-            format!("{scheme}://me:***@db.example:3307/shop")
-        );
+        assert_eq!(url.to_string(), format!("{scheme}://db.example:3307/shop"));
         assert!(!format!("{url:?}").contains("secret"));
     }
 }
@@ -27,6 +24,9 @@ fn a_password_that_has_become_part_of_a_valid_url_is_not_shown() {
         "mysql://host/d -psecret",
         "mysql://host/d;password=secret",
         "mysql://host:1 -p@se/cret",
+        "mysql://stock%3Asecret@host/d",
+        "mysql://host/shop,secret",
+        "sqlite:shop.db -psecret",
     ] {
         let url: DatabaseUrl = text.parse().unwrap();
         assert!(!format!("{url} {url:?}").contains("cret"), "{url}");
@@ -68,11 +68,11 @@ fn an_invalid_database_url_is_rejected_with_the_reason() {
     assert!(error("sqlite:").contains("names no file"));
     assert!(error("sqlite:file:#1").contains("names no file"));
     assert!(error("sqlite:file:%3Amemory%3A").contains("in-memory"));
-    assert!(error("postgres://h/d").contains("`postgres`"));
-    assert!(error("stock.db").contains("no scheme"));
+    assert!(error("postgres://h/d").contains("no supported scheme"));
+    assert!(error("stock.db").contains("no supported scheme"));
     assert!(error("mysql://root@localhost:3306").contains("names no database"));
-    assert!(error("mysql://root@h/d?ssl_mode=REQUIRED").contains("`ssl_mode`"));
-    assert!(error("mysql://root:YWJj==@h/d?ssl_mode=REQUIRED").contains("`ssl_mode`"));
+    assert!(error("mysql://root@h/d?ssl_mode=REQUIRED").contains("parameter 1 is unknown"));
+    assert!(error("mysql://root:YWJj==@h/d?ssl_mode=REQUIRED").contains("parameter 1 is unknown"));
     assert!(error("mysql://root@h/d?ssl-mode=maybe").contains("cannot be read"));
     assert!(error("postgres://h/d").contains(ALLOWED));
 }
@@ -98,19 +98,6 @@ fn the_error_for_an_unencoded_url_password_explains_percent_encoding() {
             .parse::<DatabaseUrl>()
             .is_ok()
     );
-}
-
-#[test]
-fn the_password_is_masked_even_in_a_url_without_a_host() {
-    assert_eq!(mask("mysql://me:secret"), "mysql://me:***");
-    assert_eq!(mask("mysql://me:secret/d"), "mysql://me:***");
-    assert_eq!(mask("me:secret"), "me:***");
-    assert_eq!(mask("redis://host:6379/1"), "redis://host:6379/1");
-    assert_eq!(mask("redis://[::1]"), "redis://[::1]");
-    assert_eq!(mask("sqlite:stock.db?mode=rwc"), "sqlite:stock.db");
-    assert_eq!(mask(r"sqlite:///C:\x.db"), r"sqlite:///C:\x.db");
-    assert_eq!(mask(r"sqlite://C:\x.db"), r"sqlite://C:\x.db");
-    assert_eq!(mask(r"sqlite:\\?\C:\x.db"), r"sqlite:C:\x.db");
 }
 
 #[test]
@@ -140,7 +127,7 @@ fn errors_for_malformed_database_urls_never_show_the_password() {
     ] {
         let message = error(text);
         assert!(!message.contains("cret"), "{message}");
-        assert!(message.contains("host"), "{message}");
+        assert!(message.contains(ALLOWED), "{message}");
     }
 }
 
@@ -154,9 +141,7 @@ fn each_host_in_a_multi_host_database_url_has_its_own_port() {
     let hosts = hosts.iter().map(|it| (it.get_host(), it.get_port()));
     let expected = [("db1", 3305), ("db2", 3306), ("[::1]", 3307)];
     assert_eq!(hosts.collect::<Vec<_>>(), expected);
-    assert_eq!(url.shown, "mysql://me:***@db1:3305,db2,[::1]:3307/shop");
-    assert_eq!(mask("mysql://a:1,b:2/shop"), "mysql://a:1,b:2/shop");
-    assert_eq!(mask("mysql://me:12,cret"), "mysql://me:***");
+    assert_eq!(url.shown, "mysql://db1:3305,db2,[::1]:3307/shop");
     for hosts in ["a,", "a,,b", "a,b:x", "a, b"] {
         let message = error(&format!("mysql://me@{hosts}/d"));
         assert!(message.contains("NAME:PORT"), "{message}");

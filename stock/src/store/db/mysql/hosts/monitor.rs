@@ -15,7 +15,7 @@ use crate::store::db::mysql::backoff::{HostCheckBackoff, is_permanent_rejection}
 use crate::store::db::mysql::check_server;
 use crate::store::db::mysql::connect::connect_outside_pools;
 use crate::store::db::mysql::status::Role;
-use crate::store::db::url::{MySqlUrl, host_label};
+use crate::store::db::url::host_label;
 use crate::store::db::with_timeout;
 
 /// The usual pause between two checks.
@@ -31,7 +31,6 @@ const SILENCE_UNTIL_ASSUMED_STOPPED: Duration = Duration::from_secs(5);
 /// Checks one host over a dedicated connection. A server restart breaks that connection, so
 /// restarts are always noticed.
 pub(super) struct HostMonitor {
-    url: MySqlUrl,
     pub(super) host: usize,
     /// When the host stopped responding altogether. An error counts as a response, because a host
     /// that rejects this instance may still serve others.
@@ -43,9 +42,8 @@ pub(super) struct HostMonitor {
 }
 
 impl HostMonitor {
-    pub(super) fn new(url: MySqlUrl, host: usize, options: MySqlConnectOptions) -> Self {
+    pub(super) fn new(host: usize, options: MySqlConnectOptions) -> Self {
         Self {
-            url,
             host,
             silent_since: None,
             options,
@@ -81,7 +79,6 @@ impl HostMonitor {
         self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(began));
         let host = host_label(&self.options);
         self.backoff.note_result(report.as_ref().err());
-        let report = report.map_err(|error| self.url.mask_error(error));
         // Log the first failure. Log later ones only if the host rejects us, as in a failed TLS
         // handshake, because a host that was down can come back with a wrong certificate. Only such
         // a rejection lengthens the backoff's pause.

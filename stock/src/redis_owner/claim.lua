@@ -1,0 +1,36 @@
+-- Claims this Redis for a token, unless the lease of another one is running.
+--
+-- KEYS: the owner, its lease, its database's location, and the generation or the stream of orders
+-- ARGV: the token, the token that Redis last accepted from this instance, the database's location,
+--   the purpose, and the lease's time in ms, or 0 to take no lease
+-- Returns the owner, and whether a claim has been refused since the last successful one.
+
+local OWNER, LEASE, LOCATION, DATA = unpack(KEYS)
+local token, previous, location, purpose, ttl = unpack(ARGV)
+local owner, lease = redis.call('GET', OWNER), redis.call('GET', LEASE)
+
+local function remove_resident_records()
+  local cursor = '0'
+  repeat
+    local page = redis.call('SCAN', cursor, 'MATCH', 'product_stock:resident:[0-9]*', 'COUNT', 1000)
+    cursor = page[1]
+    if page[2][1] then redis.call('DEL', unpack(page[2])) end
+  until cursor == '0'
+end
+
+if owner ~= token and owner ~= previous then
+  if owner and lease then
+    redis.call('SET', LEASE, 'contested', 'KEEPTTL')
+    return {owner, 1}
+  end
+  -- What Redis has may come from another database.
+  if purpose == 'Cache' then
+    if owner or redis.call('EXISTS', DATA) == 1 then redis.call('INCR', DATA) end
+  elseif purpose == 'Resident' and owner and redis.call('GET', LOCATION) ~= location then
+    if redis.call('XLEN', DATA) > 0 then return {owner, 1} end
+    remove_resident_records()
+  end
+end
+redis.call('MSET', OWNER, token, LOCATION, location)
+if ttl ~= '0' then redis.call('SET', LEASE, 'held', 'PX', ttl) end
+return {token, lease == 'contested' and 1 or 0}

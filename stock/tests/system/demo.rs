@@ -43,9 +43,17 @@ fn the_demo_announces_the_sale_in_a_terminal_and_fits_80_columns() {
     let mut script = Command::new("script");
     script.args(["--quiet", "--return", "-c", &line, "/dev/null"]);
     let path = std::env::var_os("PATH").unwrap();
-    let output = script.env_clear().env("PATH", path).output().unwrap();
+    let output = script
+        .env_clear()
+        .env("PATH", path)
+        .env("TERM", "xterm")
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{}", stdout_and_stderr(&output));
-    assert_says(&output, &["about to start", "paid orders"]);
+    assert_says(
+        &output,
+        &["about to start", "orders a second", "paid orders"],
+    );
     let printed = String::from_utf8_lossy(&output.stdout).replace("\x1b[2K", "");
     for row in printed.split(['\r', '\n']) {
         assert!(row.chars().count() <= 80, "{row}");

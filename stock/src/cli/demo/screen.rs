@@ -60,10 +60,10 @@ impl Screen {
     pub(super) fn print_event(&self, line: &str) {
         let seconds = self.opened.elapsed().as_secs();
         let time = format!("{:02}:{:02} ", seconds / 60, seconds % 60);
-        let width = if self.status_line.is_hidden() {
-            usize::MAX
-        } else {
+        let width = if std::io::stderr().is_terminal() {
             TERMINAL_WIDTH - time.len()
+        } else {
+            usize::MAX
         };
         let text = wrap(line, width).join(&format!("\n{}", " ".repeat(time.len())));
         self.status_line.suspend(|| eprint_line(time + &text));

@@ -184,7 +184,8 @@ fn parse_host_and_port(text: &str) -> Result<(String, u16), String> {
 fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
     // Check for unescaped characters in the password first. The URL parser would take a part of
     // such a password for the host, and show it in its error.
-    let (scheme, rest) = text.split_once("://").ok_or("`://` is missing")?;
+    let (scheme, rest) = text.split_once(':').unwrap_or_default();
+    let rest = rest.strip_prefix("//").ok_or("`://` is missing")?;
     let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let (server, rest) = rest.split_at(end);
     let path = rest.split('?').next().unwrap_or_default();

@@ -103,6 +103,7 @@ fn the_error_for_an_unencoded_url_password_explains_percent_encoding() {
 #[test]
 fn errors_for_malformed_database_urls_never_show_the_password() {
     for text in [
+        "mysql:secret://me@host/d",
         "mysql://me:se/cret@host/d",
         "mysql://me:se?cret@host/d",
         "mysql://me:se#cret@host/d",

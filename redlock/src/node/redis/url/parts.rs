@@ -3,11 +3,9 @@
 //! URL parsers do not accept several hosts, so each host is turned into its own plain URL with the
 //! same login.
 
-use std::net::Ipv6Addr;
-
 use redis::ConnectionInfo;
 
-use super::text::has_tls;
+use super::text::{has_tls, split_host_and_port};
 use super::{PERCENT_ENCODING_ADVICE, UNKNOWN_FRAGMENT_MESSAGE, parse_connection_info};
 
 /// The parts of a URL with several hosts, still percent-encoded.
@@ -94,22 +92,4 @@ fn with_port_or_default(address: &str, default_port: u16) -> Option<String> {
     let (host, port) = split_host_and_port(address)?;
     let port: u16 = port.map_or(Some(default_port), |port| port.parse().ok())?;
     Some(format!("{host}:{port}"))
-}
-
-/// Splits `host[:port]`. `None` if `address` has another form. The port may still be too large.
-fn split_host_and_port(address: &str) -> Option<(&str, Option<&str>)> {
-    let (host, port) = match address.rsplit_once(':') {
-        Some((host, port)) if !address.ends_with(']') => (host, Some(port)),
-        _ => (address, None),
-    };
-    let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    let is_host = match host
-        .strip_prefix('[')
-        .and_then(|rest| rest.strip_suffix(']'))
-    {
-        Some(bracketed) => bracketed.parse::<Ipv6Addr>().is_ok(),
-        None => !host.is_empty() && host.bytes().all(is_name),
-    };
-    let is_port = |port: &str| port.len() <= 5 && port.bytes().all(|byte| byte.is_ascii_digit());
-    (is_host && port.is_none_or(is_port)).then_some((host, port))
 }

@@ -1,6 +1,8 @@
 //! Works on URLs as plain text, which may be invalid: splits lists of URLs, and recognises
 //! their parts.
 
+use std::net::Ipv6Addr;
+
 /// Splits a comma-separated list of URLs. A comma only separates if a new URL starts after it, so
 /// commas in a password or between a cluster's hosts are kept.
 pub fn split_urls(list: &str) -> Vec<&str> {
@@ -52,11 +54,16 @@ pub(super) fn has_words_after_address(url: &str) -> bool {
     let hosts = authority.rsplit('@').next().unwrap_or(authority);
     let scheme = scheme(url).unwrap_or_default().to_ascii_lowercase();
     let is_path_a_name = scheme.ends_with("unix") || scheme.ends_with("+sentinel");
-    let place = [hosts, if is_path_a_name { "" } else { path }].concat();
-    let mut second_words = place
-        .split(',')
-        .filter_map(|host| host.split_whitespace().nth(1));
-    second_words.any(|word| !word.starts_with([':', '/']))
+    starts_with_address_and_word(&[hosts, if is_path_a_name { "" } else { path }].concat())
+}
+
+/// Whether `text` starts with hosts, perhaps with a path, and continues with a separate word.
+fn starts_with_address_and_word(text: &str) -> bool {
+    let text = text.replace(", ", ",");
+    let mut words = text.split_whitespace();
+    let hosts = words.next().and_then(|place| place.split('/').next());
+    let is_rest_of_url = |word: &str| word.starts_with([':', ',', '/']);
+    hosts.is_some_and(is_address_list) && !words.next().is_none_or(is_rest_of_url)
 }
 
 /// Returns the login with the hosts, and the path with its first slash.
@@ -74,6 +81,32 @@ pub(super) fn scheme(url: &str) -> Option<&str> {
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b"+.-".contains(&byte))
         .then_some(scheme)
+}
+
+/// Splits `host[:port]`. `None` if `address` has another form. The port may still be too large.
+pub(super) fn split_host_and_port(address: &str) -> Option<(&str, Option<&str>)> {
+    let (host, port) = match address.rsplit_once(':') {
+        Some((host, port)) if !address.ends_with(']') => (host, Some(port)),
+        _ => (address, None),
+    };
+    let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    let is_host = match host
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'))
+    {
+        Some(bracketed) => bracketed.parse::<Ipv6Addr>().is_ok(),
+        None => !host.is_empty() && host.bytes().all(is_name),
+    };
+    let is_port = |port: &str| port.len() <= 5 && port.bytes().all(|byte| byte.is_ascii_digit());
+    (is_host && port.is_none_or(is_port)).then_some((host, port))
+}
+
+/// Whether `text` is a `host[:port]` or a comma-separated list of them.
+fn is_address_list(text: &str) -> bool {
+    let is_name = |host: &str| !host.starts_with('-') && host.parse::<u16>().is_err();
+    let is_address =
+        |address: &str| split_host_and_port(address).is_some_and(|(host, _)| is_name(host));
+    text.split(',').map(str::trim).all(is_address)
 }
 
 #[cfg(test)]

@@ -175,7 +175,7 @@ async fn refuse_database_of_shop(url: &DatabaseUrl) -> anyhow::Result<()> {
     let is_shop = store.has_records_except_skus_like("DEMO-______-%").await;
     store.close().await;
     if is_shop.with_context(|| format!("cannot query {url}"))? {
-        let reason = "it has other records, and those of the demo could never be deleted from it; \
+        let reason = "the database has other records, and the demo's could never be deleted from it; \
             unset the variable, or name an empty database";
         return Err(SettingsError::new("DATABASE_URL", url, reason).into());
     }

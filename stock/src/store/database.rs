@@ -16,8 +16,6 @@ use super::db::row::Row;
 #[cfg(feature = "service")]
 use super::db::sqlite;
 use super::db::statement::Statement;
-use super::db::url::host_label;
-use super::facts::digest;
 use super::shared_query::SharedQuery;
 use super::watermark::LogWatermark;
 use super::{DatabaseUrl, Page, PageSize, StoreError, Transaction};
@@ -141,28 +139,6 @@ impl Store {
             Pool::MySql(server) => server.server_name().is_some(),
             Pool::Sqlite(..) => true,
         }
-    }
-
-    /// A digest of where the database is. Two containers can have different files at one path.
-    pub(crate) fn location(&self) -> u64 {
-        let text = match (&self.url, &self.reads) {
-            (DatabaseUrl::MySql(url), Pool::MySql(server)) => {
-                let (host, database) = (host_label(&url.options), url.options.get_database());
-                format!("{:?} {host} {database:?}", server.server_name())
-            }
-            (DatabaseUrl::Sqlite(file), _) => {
-                let metadata = file.path.metadata().ok();
-                let created = metadata.as_ref().and_then(|file| file.created().ok());
-                #[cfg(unix)]
-                let created = (
-                    created,
-                    metadata.as_ref().map(std::os::unix::fs::MetadataExt::ino),
-                );
-                format!("{:?} {created:?}", file.path.canonicalize().ok())
-            }
-            _ => String::new(),
-        };
-        digest(&[&text])
     }
 
     /// Returns a receiver that is notified whenever the database may have lost changes.

@@ -40,12 +40,6 @@ const LAST_LIST_FACT: &str = "list:";
 #[cfg(feature = "service")]
 const SELECT_FACTS_WITH_VALUE: Sql = Sql::portable("SELECT name FROM stock_facts WHERE number = ?");
 
-/// See [`crate::redis_owner`].
-const REDIS_TOKEN_FACT: &str = "redis_token";
-
-/// The [place](Store::place) of the instance that stored the token.
-const REDIS_TOKEN_PLACE_FACT: &str = "redis_token_place";
-
 const SHOP_NUMBER_FACT: &str = "shop";
 
 /// A missing row counts as 0.
@@ -85,43 +79,6 @@ impl Store {
         self.execute_in_transaction(upsert_fact(name, number))
             .await
             .map(drop)
-    }
-
-    /// A digest of where this instance runs, and of where it has found the database.
-    pub(crate) fn place(&self) -> u64 {
-        digest(&[
-            &redlock::internals::host_name(),
-            &self.location().to_string(),
-        ])
-    }
-
-    /// Returns the token for Redis. Replaces one from another place, because this database may be a
-    /// copy. A needless replacement costs only a handover.
-    pub(crate) async fn redis_token_for_this_place(&self) -> Result<u64, StoreError> {
-        let place = self.place();
-        if self.fact(REDIS_TOKEN_PLACE_FACT).await? == Some(place) {
-            return self.redis_token_except(None).await;
-        }
-        let token = self.replace_redis_token().await?;
-        self.set_fact(REDIS_TOKEN_PLACE_FACT, place).await?;
-        Ok(token)
-    }
-
-    /// Returns the token for Redis, after replacing one that is missing or `unwanted`.
-    pub(crate) async fn redis_token_except(
-        &self,
-        unwanted: Option<u64>,
-    ) -> Result<u64, StoreError> {
-        match self.fact(REDIS_TOKEN_FACT).await? {
-            Some(token) if Some(token) != unwanted => Ok(token),
-            _ => self.replace_redis_token().await,
-        }
-    }
-
-    pub(crate) async fn replace_redis_token(&self) -> Result<u64, StoreError> {
-        let token = rand::random_range(1..=MAX_INTEGER);
-        self.set_fact(REDIS_TOKEN_FACT, token).await?;
-        Ok(token)
     }
 
     /// Records that this instance uses a shared cache, along with the current time.

@@ -95,7 +95,8 @@ pub fn without_login(text: &str, user: Option<&str>, password: Option<&str>) -> 
     let Some(user) = user.filter(|user| !user.is_empty()) else {
         return text;
     };
-    for (start, _) in text.clone().rmatch_indices(user) {
+    let starts = Vec::from_iter(text.rmatch_indices(user).map(|(start, _)| start));
+    for start in starts {
         let (before, after) = (&text[..start], &text[start + user.len()..]);
         if !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric) {
             text = format!("{before}***{after}");

@@ -19,7 +19,7 @@ async fn an_invalid_inventory_setting_is_rejected_with_its_builder_name() {
     for (builder, named) in [
         (
             Inventory::builder("postgres://shop:secret@localhost/shop"),
-            "`postgres`",
+            "no supported scheme",
         ),
         (server().repository(RepositoryKind::Resident), "`locks`"),
         (

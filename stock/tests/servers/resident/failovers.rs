@@ -17,12 +17,15 @@ use crate::support::service::Client;
 const HAS_REPLICAS: &str = "this Redis has replicas";
 const HAS_CHANGED: &str = "another Redis server has taken over";
 
-async fn serve(proxy: &Proxy) -> Service {
-    Service::start(&[
-        ("STOCK_REPOSITORY", "resident"),
-        ("REDIS_HOST", "127.0.0.1"),
-        ("REDIS_PORT", &proxy.addr().port().to_string()),
-    ])
+async fn serve(folder: &TempDir, proxy: &Proxy) -> Service {
+    Service::start_in(
+        folder,
+        &[
+            ("STOCK_REPOSITORY", "resident"),
+            ("REDIS_HOST", "127.0.0.1"),
+            ("REDIS_PORT", &proxy.addr().port().to_string()),
+        ],
+    )
     .await
 }
 
@@ -35,7 +38,8 @@ async fn redis_replicas_and_a_failover_are_logged_but_a_reconnect_is_not() {
     let primary = RedisServer::start().await.unwrap();
     let replica = RedisServer::start().await.unwrap();
     let proxy = Proxy::start(primary.addr()).await;
-    let alone = serve(&proxy).await;
+    let folder = TempDir::new().unwrap();
+    let alone = serve(&folder, &proxy).await;
     let client = Client::new(alone.url());
     client.make(1, 100).await;
     proxy.reset_connections();
@@ -57,7 +61,7 @@ async fn redis_replicas_and_a_failover_are_logged_but_a_reconnect_is_not() {
         _ => false,
     };
     eventually(has_replica).await;
-    let service = serve(&proxy).await;
+    let service = serve(&folder, &proxy).await;
     until_said(&service, HAS_REPLICAS).await;
 
     replica.command(&["REPLICAOF", "NO", "ONE"]).await.unwrap();

@@ -2,7 +2,8 @@
 //!
 //! Redis names its owner by a *token*, a random number in the database, and the owner's instances
 //! renew a lease. A copy has the same token, and a server's name changes in a failover, so neither
-//! identifies a database. Instead, an instance that starts in a new place stores a new token:
+//! identifies a database. Instead, an instance stores a new token if it starts in a new *place*,
+//! which means on another machine, or with the database on another server or in another file:
 //!
 //! - If the owner's instances find it in their database, they hand Redis over to it.
 //! - If they do not, they use another database, and the new instance is refused.

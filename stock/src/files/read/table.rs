@@ -222,7 +222,7 @@ impl TextRowReader {
             .iter()
             .filter(|line| looks_like_row(line, columns))
             .count();
-        // Both readings agree if the lines have no values but those of the joined row.
+        // Joining the lines loses nothing if they have no values but those of the joined row.
         let has_other_value = |line: &TextRow| {
             let mut values = columns
                 .positions_in_use()

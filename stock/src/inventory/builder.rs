@@ -106,7 +106,6 @@ impl InventoryBuilder {
             (_, None) => LockSource::None,
         };
         let config = Config {
-            queuing: crate::engine::LeaseQueuing::BehindAll,
             database,
             locks,
             repository: self.repository.unwrap_or_default(),

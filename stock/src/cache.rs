@@ -34,12 +34,15 @@ mod redis;
 mod redis_task;
 mod shared;
 mod single_flight;
+#[cfg(feature = "service")]
+mod warming;
 
 use std::time::Duration;
 
-pub use self::bulk::Warmed;
 pub use self::cached::Cached;
 pub use self::redis::clear;
+#[cfg(feature = "service")]
+pub use self::warming::Warmed;
 
 use crate::redis_address::RedisAddress;
 

@@ -34,7 +34,7 @@ use redlock::Redlock;
 use self::commit_loop::Queue;
 pub(crate) use self::job::{ForwardingConditions, JobError};
 pub use self::job::{Job, JobResult};
-pub(crate) use self::leases::LeaseQueuing;
+use self::leases::LeaseQueuing;
 use self::transaction::{JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner};
 pub(crate) use self::waits::{Wait, WaitTimeline, Waits};
 use crate::metrics::RepositoryMetrics;
@@ -66,19 +66,22 @@ impl Engine {
         }
     }
 
-    /// Lets waiting jobs share a transaction. A change of one record takes that record's lease,
-    /// which keeps the changes of different processes in order. A request over several records, a
-    /// *basket*, takes none. While the lock nodes have no quorum, changes continue without leases.
-    ///
-    /// # Panics
-    ///
-    /// Panics if it is called outside a Tokio runtime.
-    pub fn redlock(store: Arc<Store>, redlock: Redlock) -> Self {
-        Self::group_commit(store, Some((redlock, LeaseQueuing::BehindAll)))
+    /// Lets waiting jobs share a transaction. With a lock manager, a change of one record takes
+    /// that record's lease. A request over several records, a *basket*, takes none. While the lock
+    /// nodes have no quorum, changes continue without leases. Needs a Tokio runtime.
+    pub(crate) fn group_commit(store: Arc<Store>, redlock: Option<Redlock>) -> Self {
+        let locks = redlock.map(|redlock| (redlock, LeaseQueuing::BehindPrograms));
+        Self::with_commit_loop(store, locks)
     }
 
-    /// Like [`redlock`](Self::redlock), but jobs take no leases if there is no lock manager.
-    pub(crate) fn group_commit(store: Arc<Store>, locks: Option<(Redlock, LeaseQueuing)>) -> Self {
+    /// Like `group_commit`, but jobs wait for every holder of a lease. Tests use this engine as
+    /// the other program that instances wait for, and to put the lock itself under faults.
+    #[cfg(feature = "internals")]
+    pub fn redlock(store: Arc<Store>, redlock: Redlock) -> Self {
+        Self::with_commit_loop(store, Some((redlock, LeaseQueuing::BehindAll)))
+    }
+
+    fn with_commit_loop(store: Arc<Store>, locks: Option<(Redlock, LeaseQueuing)>) -> Self {
         let runner = TransactionRunner::new(store, RepositoryMetrics::new("redlock"));
         let runner = Arc::new(runner);
         Self {

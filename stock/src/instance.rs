@@ -1,7 +1,7 @@
 //! A running instance: database, locks, repository, cache, and background tasks. Shutdown ends them
 //! in an order that loses nothing.
 //!
-//! A change passes through this stack, which [`Instance::open`] builds:
+//! A change passes through this stack, which [`Instance::open_with_config`] builds:
 //!
 //! ```text
 //! cache ─► router ─► repository ─► database
@@ -10,22 +10,31 @@
 
 mod background;
 mod config;
+#[cfg(feature = "service")]
 mod local_node;
 mod lock_nodes;
+#[cfg(feature = "service")]
+mod locks;
 mod repository;
 mod requirements;
 mod router;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use redlock::Redlock;
 use tokio::task::JoinHandle;
 
 pub use self::config::Mode;
-pub(crate) use self::local_node::LocalNode;
 pub use self::lock_nodes::lock_nodes;
-pub(crate) use self::lock_nodes::{Locks, check_node_urls, parsed_lock_nodes};
+pub(crate) use self::lock_nodes::parsed_lock_nodes;
+#[cfg(feature = "service")]
+pub(crate) use self::{
+    local_node::LocalNode,
+    locks::{Locks, check_node_urls},
+};
 
 use self::background::BackgroundJobs;
 pub(crate) use self::config::{Config, LockSource};
@@ -35,7 +44,9 @@ use self::router::Router;
 use crate::cache::{self, Cached};
 use crate::failpoint;
 use crate::repository::{Resident, StockRepository};
-use crate::settings::{RepositoryKind, Settings};
+use crate::settings::RepositoryKind;
+#[cfg(feature = "service")]
+use crate::settings::Settings;
 use crate::store::{self, Locking, Store, StoreOptions};
 use crate::timing::DEFAULT_LEASE_TTL;
 
@@ -48,8 +59,12 @@ pub struct Instance {
     router: Arc<Router>,
     uncached: UncachedRepository,
     cache: Option<Cached>,
+    /// `None` if changes rely on row locks alone.
+    redlock: Option<Redlock>,
+    #[cfg(feature = "service")]
     locks: Locks,
     background: Option<JoinHandle<()>>,
+    is_closed: AtomicBool,
 }
 
 impl Instance {
@@ -61,13 +76,15 @@ impl Instance {
     /// each other, or for lock nodes that differ from those of the other instances. Any other
     /// error names the server that does not respond, and the cause. After an error, the instance
     /// closes the parts that it has opened.
+    #[cfg(feature = "service")]
     pub async fn open(settings: &Settings, mode: Mode) -> anyhow::Result<Self> {
         Self::open_with_config(&Config::from_settings(settings, mode)?).await
     }
 
-    /// Like [`open`](Self::open), for a [`Config`] that the library or a command has put together.
+    /// Opens all parts with a [`Config`] that the library or a command has put together.
     pub(crate) async fn open_with_config(config: &Config) -> anyhow::Result<Self> {
         failpoint::plant_from_env();
+        #[cfg(feature = "service")]
         let locks = Locks::new(config)?;
         let locking = match config.repository {
             RepositoryKind::Redlock | RepositoryKind::Resident => Locking::Leases,
@@ -80,14 +97,30 @@ impl Instance {
         };
         let store = store::open_with(&config.database, store_options).await;
         let store = store.with_context(|| format!("{} cannot be opened", config.database))?;
-        let opened = Self::from_store(config, store.clone(), locks).await;
+        let opened = Self::from_store(
+            config,
+            store.clone(),
+            #[cfg(feature = "service")]
+            locks,
+        )
+        .await;
         if opened.is_err() {
             store.close().await;
         }
         opened
     }
 
-    async fn from_store(config: &Config, store: Arc<Store>, locks: Locks) -> anyhow::Result<Self> {
+    async fn from_store(
+        config: &Config,
+        store: Arc<Store>,
+        #[cfg(feature = "service")] locks: Locks,
+    ) -> anyhow::Result<Self> {
+        let redlock = match &config.locks {
+            LockSource::None => None,
+            LockSource::Caller(redlock) => Some(redlock.clone()),
+            #[cfg(feature = "service")]
+            LockSource::InProcess | LockSource::Servers(_) => Some(locks.redlock.clone()),
+        };
         // While two database hosts accept writes, the store uses
         // neither. A long-running service can wait until only one does, so it postpones the startup
         // checks in `prepare_database`. A one-off command runs them now, and fails at once.
@@ -95,7 +128,7 @@ impl Instance {
         if !is_postponed {
             prepare_database(config, &store).await?;
         }
-        let uncached = UncachedRepository::open(config, &store, &locks).await?;
+        let uncached = UncachedRepository::open(config, &store, redlock.clone()).await?;
         let cache_settings = cache::Settings {
             redis: config.redis.clone(),
             capacity: config.cache_capacity,
@@ -125,8 +158,11 @@ impl Instance {
             router,
             uncached,
             cache,
+            redlock,
+            #[cfg(feature = "service")]
             locks,
             background,
+            is_closed: AtomicBool::new(false),
         })
     }
 
@@ -152,7 +188,18 @@ impl Instance {
         self.config.repository
     }
 
-    /// The lock manager and its nodes.
+    /// The lock manager, unless changes rely on row locks alone.
+    pub(crate) fn redlock(&self) -> Option<&Redlock> {
+        self.redlock.as_ref()
+    }
+
+    /// Whether [`close`](Self::close) has been called.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::Relaxed)
+    }
+
+    /// The lock manager and its nodes, as the control room shows them.
+    #[cfg(feature = "service")]
     pub fn locks(&self) -> &Locks {
         &self.locks
     }
@@ -195,6 +242,7 @@ impl Instance {
                 .saturating_duration_since(Instant::now())
                 .max(Duration::from_millis(100))
         };
+        self.is_closed.store(true, Ordering::Relaxed);
         self.stop_background();
         let mut clean = true;
         let mut step = |name: &'static str, done: bool| {
@@ -212,13 +260,10 @@ impl Instance {
                 tracing::info!("some records were not written to the cache in Redis");
             }
         }
-        step(
-            "leases",
-            self.locks
-                .redlock
-                .close(left().min(Duration::from_secs(2)))
-                .await,
-        );
+        if let Some(redlock) = &self.redlock {
+            let release_timeout = left().min(Duration::from_secs(2));
+            step("leases", redlock.close(release_timeout).await);
+        }
         step(
             "database",
             tokio::time::timeout(left(), self.store.close())

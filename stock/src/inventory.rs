@@ -24,6 +24,8 @@ mod reads;
 mod requests;
 mod skus;
 mod variants;
+#[cfg(feature = "service")]
+mod warm_up;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,21 +49,15 @@ pub use crate::domain::hold::ExpiredLine;
 pub use crate::settings::RepositoryKind;
 
 use self::skus::SkuCache;
-use crate::cache::Warmed;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::sku::{Sku, WithSku};
-use crate::error_chain::chain;
 use crate::instance::Instance;
 use crate::repository::{Read, StockRepository};
-use crate::settings::WarmList;
 use crate::store::Store;
 
 /// How long [`Inventory::close`] waits for requests in flight.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// How long to wait for Redis before the cache is warmed.
-const WARM_UP_REDIS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The stock of a shop: creates, reads and changes records. Needs a Tokio runtime.
 ///
@@ -185,32 +181,6 @@ impl Inventory {
             self.repository().get(row.record.key).await
         };
         Ok(try_join_all(rows.into_iter().map(read)).await?)
-    }
-
-    /// Loads the records of the list into the cache, together with the variants of its SKUs.
-    pub(crate) async fn warm_up(self, list: WarmList) {
-        let Some(cache) = self.instance.cache().filter(|_| !list.is_empty()) else {
-            return;
-        };
-        // Wait for the subscription first, because subscribing drops all cached records.
-        if !cache.connected(WARM_UP_REDIS_TIMEOUT).await {
-            return tracing::warn!(
-                "skipping the cache warm-up, because this instance is not receiving cache updates \
-                 from Redis"
-            );
-        }
-        let load = async {
-            self.variants_of(&list.skus).await?;
-            Ok::<_, Error>(cache.warm_list(&list).await?)
-        };
-        match load.await {
-            Ok(Warmed {
-                redis,
-                database,
-                missing,
-            }) => tracing::info!(redis, database, missing, "the cache is warm"),
-            Err(error) => tracing::warn!(error = %chain(&error), "failed to warm the cache"),
-        }
     }
 
     /// Finishes requests in flight, releases leases and closes the connections, for all clones.

@@ -353,9 +353,9 @@ impl CommitLoop {
     /// Applies the result of a lease request to the jobs that are waiting for that lease.
     fn handle_lease_response(&mut self, (key, response): KeyedLeaseResponse) {
         match self.leases.record_response(key, response) {
-            // Another instance of this service holds the record's lease. Let the jobs run without
+            // Another instance holds the record's lease. Let the jobs run without
             // it, because the database's row locks keep instances apart. Jobs that arrived after
-            // `asked_at` must ask again: a program outside this service may have taken the lease
+            // `asked_at` must ask again: a program that is not an instance may have taken the lease
             // since, and they must wait for such a holder.
             Some(LeaseResponse::HeldByInstance { asked_at }) => {
                 self.let_jobs_run_without_lease(key, |queued| queued.job.arrived <= asked_at);

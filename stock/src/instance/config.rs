@@ -1,19 +1,21 @@
-//! The configuration of an instance. It is built either from [`Settings`] or by the library's
+//! The configuration of an instance. It is built either from the settings or by the library's
 //! builder.
 
 use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard};
 
-use crate::engine::LeaseQueuing;
 use crate::redis_address::RedisAddress;
 use crate::redis_owner::Purpose;
-use crate::settings::{RepositoryKind, Secret, Settings, SettingsError};
+use crate::settings::{RepositoryKind, SettingsError};
+#[cfg(feature = "service")]
+use crate::settings::{Secret, Settings};
 use crate::store::DatabaseUrl;
 use crate::store::url::SqliteUrl;
 use crate::timing::DEFAULT_LEASE_TTL;
 
-/// Everything that an instance needs in order to open. The defaults are those of the settings.
+/// Everything that an instance needs in order to open. The defaults are those of the settings,
+/// except that there are no lock nodes in this process.
 #[derive(Debug, Clone)]
 pub(crate) struct Config {
     pub(crate) mode: Mode,
@@ -32,8 +34,6 @@ pub(crate) struct Config {
     pub(crate) cache_capacity: u64,
     pub(crate) retention: Option<Duration>,
     pub(crate) request_timeout: Duration,
-    /// `BehindAll` for programs that use `Inventory`.
-    pub(crate) queuing: LeaseQueuing,
     /// False for a command that leaves the background jobs to the instances of the service.
     pub(crate) has_background_jobs: bool,
 }
@@ -54,17 +54,20 @@ pub(crate) enum LockSource {
     /// Nowhere: changes rely on row locks alone.
     None,
     /// Lock nodes in this process.
+    #[cfg(feature = "service")]
     InProcess,
     /// The Redis servers with these URLs, which may contain passwords.
+    #[cfg(feature = "service")]
     Servers(Vec<Secret>),
     /// The lock manager of a program that uses this library, or that of an instance of the demo.
     Caller(Redlock),
 }
 
+#[cfg(feature = "service")]
 impl LockSource {
     /// Returns the source to use when no lock nodes are configured. A service on a database server
     /// gets none, because in-process nodes cannot coordinate with instances on other machines.
-    pub(crate) fn default_for(database: &DatabaseUrl, mode: Mode) -> Self {
+    fn default_for(database: &DatabaseUrl, mode: Mode) -> Self {
         match (database, mode) {
             (DatabaseUrl::MySql(_), Mode::Service) => Self::None,
             _ => Self::InProcess,
@@ -80,7 +83,7 @@ impl Default for Config {
             connections: 32,
             migrates: true,
             repository: RepositoryKind::default(),
-            locks: LockSource::InProcess,
+            locks: LockSource::None,
             lock_ttl: DEFAULT_LEASE_TTL,
             restart_guard: RestartGuard::MaxTtl,
             redis: None,
@@ -89,7 +92,6 @@ impl Default for Config {
             cache_capacity: 100_000,
             retention: None,
             request_timeout: Duration::from_secs(30),
-            queuing: LeaseQueuing::BehindPrograms,
             has_background_jobs: true,
         }
     }
@@ -97,6 +99,7 @@ impl Default for Config {
 
 impl Config {
     /// Parses the settings, and checks those that depend on each other.
+    #[cfg(feature = "service")]
     pub(crate) fn from_settings(settings: &Settings, mode: Mode) -> Result<Self, SettingsError> {
         let database = settings.database()?;
         let nodes = settings.nodes()?;
@@ -120,7 +123,6 @@ impl Config {
             cache_capacity: settings.cache_capacity,
             retention: settings.retention,
             request_timeout: settings.request_timeout,
-            queuing: LeaseQueuing::BehindPrograms,
             has_background_jobs: true,
         };
         if config.is_resident_without_redis() {
@@ -148,8 +150,9 @@ impl Config {
     /// lock manager.
     pub(crate) fn node_urls(&self) -> Vec<String> {
         match &self.locks {
+            #[cfg(feature = "service")]
             LockSource::Servers(urls) => urls.iter().map(|url| url.reveal().to_owned()).collect(),
-            LockSource::None | LockSource::InProcess | LockSource::Caller(_) => Vec::new(),
+            _ => Vec::new(),
         }
     }
 }
@@ -167,6 +170,10 @@ mod tests {
     fn the_default_library_config_equals_the_default_service_settings() {
         let settings = Settings::from_variables(&[]).unwrap();
         let parsed = Config::from_settings(&settings, Mode::Service).unwrap();
-        assert_eq!(format!("{parsed:?}"), format!("{:?}", Config::default()));
+        let expected = Config {
+            locks: LockSource::InProcess,
+            ..Config::default()
+        };
+        assert_eq!(format!("{parsed:?}"), format!("{expected:?}"));
     }
 }

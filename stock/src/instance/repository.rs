@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use redlock::Redlock;
 
-use super::config::{Config, LockSource, missing_redis_error};
-use super::lock_nodes::Locks;
+use super::config::{Config, missing_redis_error};
 use crate::error_chain::chain;
 use crate::redis_owner::Ownership;
 use crate::repository::resident::ResidentConfig;
@@ -25,7 +25,7 @@ impl UncachedRepository {
     pub(super) async fn open(
         config: &Config,
         store: &Arc<Store>,
-        locks: &Locks,
+        redlock: Option<Redlock>,
     ) -> anyhow::Result<Self> {
         Ok(match (config.repository, &config.redis) {
             (RepositoryKind::RowLock, _) => Self::Engine(Engine::row_lock(store.clone())),
@@ -37,12 +37,11 @@ impl UncachedRepository {
                 let wait = timeout
                     .saturating_sub(Duration::from_secs(1))
                     .max(timeout / 2);
-                let takes_leases = !matches!(config.locks, LockSource::None);
-                let locks = takes_leases.then(|| (locks.redlock.clone(), config.queuing));
-                let engine = Engine::group_commit(store.clone(), locks);
+                let engine = Engine::group_commit(store.clone(), redlock);
                 Self::Engine(engine.with_queue_timeout(wait))
             }
             (RepositoryKind::Resident, Some(address)) => {
+                let redlock = redlock.context("resident records need lock nodes")?;
                 let config = ResidentConfig {
                     ownership: Some(Arc::new(Ownership::new(
                         store.clone(),
@@ -51,7 +50,7 @@ impl UncachedRepository {
                     lag: config.resident_lag,
                     ..ResidentConfig::new(address.clone())
                 };
-                let resident = Resident::open(store.clone(), locks.redlock.clone(), config).await;
+                let resident = Resident::open(store.clone(), redlock, config).await;
                 Self::Resident(Arc::new(
                     resident.with_context(|| format!("{address} cannot keep resident records"))?,
                 ))

@@ -22,7 +22,6 @@ const MIN_LOG_RETENTION: Duration = Duration::from_secs(3_600);
 pub struct InventoryBuilder {
     database_url: Secret,
     config: Config,
-    repository: Option<RepositoryKind>,
 }
 
 impl InventoryBuilder {
@@ -30,13 +29,13 @@ impl InventoryBuilder {
         Self {
             database_url: database_url.to_owned().into(),
             config: Config::default(),
-            repository: None,
         }
     }
 
-    /// Takes leases from this lock manager, so that processes take turns at a record and the log
-    /// has fencing tokens. All processes on the database should use the same lock nodes. The
-    /// default is the row locks of the database alone.
+    /// Takes a lease from this lock manager for each change of a single record, as `stock serve`
+    /// does. Your own code can then hold such changes back by locking the record's
+    /// [key](crate::StockKey::lock_key). Inventories do not wait for each other's leases, so a
+    /// process that dies stops no sale. The default is the row locks of the database alone.
     ///
     /// The lock manager stays open when the inventory is closed.
     pub fn locks(mut self, redlock: Redlock) -> Self {
@@ -54,10 +53,10 @@ impl InventoryBuilder {
     /// Sets how writers are ordered. The default is `Redlock`: concurrent requests share
     /// transactions.
     ///
-    /// `Resident` keeps its records in the Redis of [`cache`](Self::cache). On SQLite, naming
-    /// `Redlock` or `Resident` starts lock nodes in this process unless `locks` is set.
+    /// `Resident` needs [`locks`](Self::locks), and keeps its records in the Redis of
+    /// [`cache`](Self::cache).
     pub fn repository(mut self, kind: RepositoryKind) -> Self {
-        self.repository = Some(kind);
+        self.config.repository = kind;
         self
     }
 
@@ -100,22 +99,12 @@ impl InventoryBuilder {
     fn into_config(self) -> Result<Config, String> {
         let database = self.database_url.reveal().parse::<DatabaseUrl>();
         let database = database.map_err(|error| error.to_string())?;
-        let locks = match (self.config.locks, self.repository) {
-            (locks @ LockSource::Caller(_), _) => locks,
-            (_, Some(_)) => LockSource::default_for(&database, self.config.mode),
-            (_, None) => LockSource::None,
-        };
         let config = Config {
             database,
-            locks,
-            repository: self.repository.unwrap_or_default(),
             ..self.config
         };
         if config.is_resident_without_lock_nodes() {
-            return Err(
-                "the `resident` repository needs lock nodes with MySQL or MariaDB; set `locks`"
-                    .into(),
-            );
+            return Err("the `resident` repository needs lock nodes; set `locks`".into());
         }
         if config.is_resident_without_redis() {
             return Err("the `resident` repository needs a Redis server; set `cache`".into());

@@ -10,7 +10,7 @@ impl Figures {
     /// The current metrics of this process.
     #[must_use]
     pub(crate) fn now() -> Self {
-        Self::parse(&super::rendered())
+        Self::parse(&super::recorder::rendered())
     }
 
     fn parse(text: &str) -> Self {

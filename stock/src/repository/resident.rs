@@ -149,7 +149,7 @@ impl Resident {
         let (batcher_store, batcher_redis) = (store.clone(), redis.clone());
         let log_lookups = Batcher::new(move |ids| request::are_logged(batcher_store.clone(), ids));
         let order_batcher = Batcher::new(move |orders| batcher_redis.clone().take_orders(orders));
-        let db_repository = Engine::redlock(store, redlock.clone());
+        let db_repository = Engine::group_commit(store, Some(redlock.clone()));
         let sync = WriteBackTask::new(redis.clone(), db_repository.clone(), redlock, config.lag);
         let (sync, tasks) = (Arc::new(sync), TaskTracker::new());
         tasks.spawn(sync.clone().run());

@@ -1,8 +1,12 @@
 //! Valid and invalid settings.
 
+use std::time::Duration;
+
 use clap::error::ErrorKind;
+use redlock::RestartGuard;
 
 use super::*;
+use crate::store::DatabaseUrl;
 
 fn with(variable: &str, value: &str) -> Result<Settings, String> {
     let settings =

@@ -14,29 +14,6 @@ use url::Url;
 
 use crate::domain::operation::{InvalidStockKey, StockKey};
 
-/// A text that may contain a password. `Debug` hides it.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Secret(String);
-
-impl Secret {
-    /// Returns the unmasked text.
-    pub fn reveal(&self) -> &str {
-        &self.0
-    }
-}
-
-impl From<String> for Secret {
-    fn from(text: String) -> Self {
-        Self(text)
-    }
-}
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("***")
-    }
-}
-
 /// The files for TLS.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TlsFiles {
@@ -44,46 +21,6 @@ pub struct TlsFiles {
     pub certificates: PathBuf,
     /// The private key, in PEM format.
     pub key: PathBuf,
-}
-
-/// The kind of the repository.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
-pub enum RepositoryKind {
-    /// Writers queue for the row in the database.
-    RowLock,
-    /// Writers queue for a Redlock lease.
-    #[default]
-    Redlock,
-    /// Redis accepts orders before the database has them. If this Redis loses data, these orders
-    /// are lost.
-    Resident,
-}
-
-impl RepositoryKind {
-    /// Its value in `STOCK_REPOSITORY`.
-    fn name(self) -> &'static str {
-        match self {
-            Self::RowLock => "row-lock",
-            Self::Redlock => "redlock",
-            Self::Resident => "resident",
-        }
-    }
-}
-
-impl fmt::Display for RepositoryKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-/// Parses the name of a kind of repository. clap's `ValueEnum` would become part of the public API.
-pub(crate) fn parse_repository(text: &str) -> Result<RepositoryKind, &'static str> {
-    use RepositoryKind::{Redlock, Resident, RowLock};
-
-    let mut kinds = [RowLock, Redlock, Resident].into_iter();
-    let kind = kinds.find(|kind| kind.name() == text);
-    kind.ok_or("expected row-lock, redlock or resident")
 }
 
 /// The format of log lines.
@@ -145,7 +82,6 @@ pub(super) fn parse_age_of_at_least_an_hour(text: &str) -> Result<Duration, Stri
 }
 
 /// Parses the name of a file. Rejects a URL, whose password later messages would show.
-#[cfg(feature = "service")]
 pub(crate) fn file_parser() -> impl clap::builder::TypedValueParser<Value = PathBuf> {
     use clap::builder::{PathBufValueParser, TypedValueParser as _};
 

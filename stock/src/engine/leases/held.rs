@@ -28,7 +28,7 @@ const CONTENDED_TIME_LIMITS: LeaseTimeLimits = LeaseTimeLimits {
     idle_timeout: Duration::from_millis(2),
 };
 
-/// The terms for an instance of the service while no other program is waiting. Instances do not
+/// The terms for an instance while no other program is waiting. Instances do not
 /// wait for each other, so turns can be longer. That helps, because a job that arrives as a turn
 /// ends misses a transaction, and delays the other jobs that were forwarded in the same message.
 const INSTANCE_TIME_LIMITS: LeaseTimeLimits = LeaseTimeLimits {
@@ -39,11 +39,11 @@ const INSTANCE_TIME_LIMITS: LeaseTimeLimits = LeaseTimeLimits {
 /// Which holders of a record's lease a process waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LeaseQueuing {
-    /// A program that uses the library waits for every holder.
+    /// Waits for every holder, even for the rest of a dead one's lease.
     BehindAll,
-    /// An instance of the service waits only for holders that are not instances, such as a program
-    /// that uses the library. If another instance holds the lease, the job runs without it and
-    /// relies on row locks.
+    /// An instance, whether it belongs to the service or to a program with `Inventory`, waits only
+    /// for holders that are not instances. If another instance holds the lease, the job runs
+    /// without it and relies on row locks.
     BehindPrograms,
 }
 

@@ -12,7 +12,7 @@ use crate::domain::operation::StockKey;
 use crate::engine::error::RepositoryError;
 use crate::store::{Store, StoreError};
 
-/// Instances of the service start the owner name of their record leases with this prefix.
+/// Instances start the owner name of their record leases with this prefix.
 const INSTANCE_OWNER_PREFIX: &str = "stock-instance/";
 
 /// How long a request waits for the lease.
@@ -34,7 +34,7 @@ const MAX_CACHED_EXISTING_RECORDS: usize = 100_000;
 /// The result of a request for a lease.
 pub(in crate::engine) enum LeaseResponse {
     Granted(Guard),
-    /// An instance of the service held the lease at some moment after `asked_at`. Jobs that had
+    /// Another instance held the lease at some moment after `asked_at`. Jobs that had
     /// arrived by `asked_at` run without the lease.
     HeldByInstance {
         asked_at: Instant,

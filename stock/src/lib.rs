@@ -99,8 +99,29 @@ pub mod store;
 mod timing;
 
 #[doc(no_inline)]
-pub use self::domain::code;
-pub use self::inventory::{Error, Inventory, Line, NewRecord, RecordName, Selection};
+pub use redlock::Redlock;
+
+#[doc(inline)]
+pub use self::{
+    domain::code::{self, Code},
+    domain::hold::{ExpiredLine, Expiry, Held, Hold, HoldState},
+    domain::levels::StockLevels,
+    domain::log::{LogEntry, LoggedEntry},
+    domain::note::{Note, Reason, Reference},
+    domain::operation::{Id, Operation, Quantity, StockKey},
+    domain::record::StockRecord,
+    domain::request::{Change, ExpiresIn, OrderId, Request, RequestId},
+    domain::sku::{Sku, WithSku},
+    domain::unit_of_work::Answer,
+    inventory::{
+        Adjustment, Basket, Call, ChangePage, Created, EarlierAnswer, Error, Inventory,
+        InventoryBuilder, Line, LineStatus, LockOrder, MoveOrder, NewRecord, Order, OrderStatus,
+        OrderTotals, RecordName, RepositoryKind, Selection,
+    },
+    redis_address::RedisAddress,
+    store::feed::ChangeCursor,
+    store::{Page, PageSize},
+};
 
 /// Runs the example of the README.
 #[cfg(doctest)]

@@ -1,7 +1,7 @@
 //! The HTTP service.
 //!
 //! Reading order: `server` (connections, layers, tokens), `api` and `internal` (handlers), `app`
-//! (their shared state), `problem` (errors), `memory` (bodies), `readiness`, `control_room`,
+//! (their shared state), `problem` (errors), `memory` (bodies), `control_room`,
 //! `pages`.
 
 mod api;
@@ -11,7 +11,6 @@ mod internal;
 mod memory;
 mod pages;
 mod problem;
-mod readiness;
 mod record;
 mod server;
 

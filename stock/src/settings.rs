@@ -32,7 +32,7 @@ pub(crate) use self::{
     repository_kind::parse_repository,
     service::Advertise,
     tokens::{Scope, Token},
-    values::{LogFormat, TlsFiles, file_parser, number_parser, parse_address, seconds_parser},
+    values::{LogFormat, TlsFiles, file_parser, number_parser, seconds_parser},
     warm_list::{WarmEntry, WarmList},
 };
 #[cfg(feature = "service")]

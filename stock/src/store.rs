@@ -25,9 +25,7 @@ pub(crate) mod db;
 pub(crate) mod error;
 mod facts;
 pub(crate) mod feed;
-#[cfg(feature = "service")]
 pub(crate) mod grants;
-#[cfg(feature = "service")]
 mod health;
 mod holds;
 #[cfg(feature = "service")]

@@ -19,6 +19,10 @@ pub(super) const SHOWN_FLAG_PREFIXES: &[&str] = &[
     "repository",
 ];
 
+/// How long one call of a command may take. `STOCK_REQUEST_TIMEOUT` is meant for clients that wait,
+/// and could be too short for a batch of an import.
+const COMMAND_CALL_TIMEOUT: Duration = Duration::from_hours(1);
+
 /// How long a command waits for the shared cache to respond.
 pub(super) const SHARED_CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -51,6 +55,7 @@ fn command_config(settings: &Settings) -> anyhow::Result<Config> {
     settings.cache_capacity = 0;
     Ok(Config {
         has_background_jobs: false,
+        request_timeout: COMMAND_CALL_TIMEOUT,
         ..Config::from_settings(&settings, Mode::Service)?
     })
 }

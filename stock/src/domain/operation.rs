@@ -2,6 +2,7 @@
 //!
 //! Library, service and demo share these types, so each value is checked in one place.
 
+use std::borrow::Borrow;
 use std::fmt;
 use std::str::FromStr;
 
@@ -166,6 +167,13 @@ impl Id {
     #[must_use]
     pub fn get(self) -> u64 {
         self.0
+    }
+}
+
+/// Lets methods take an id or a plain number.
+impl Borrow<u64> for Id {
+    fn borrow(&self) -> &u64 {
+        &self.0
     }
 }
 

@@ -28,4 +28,22 @@ impl StockRecord {
     pub fn available(&self) -> u64 {
         self.levels.available()
     }
+
+    /// The units that are ordered and not paid yet.
+    #[must_use]
+    pub fn locked(&self) -> u64 {
+        self.levels.locked()
+    }
+
+    /// The units that are paid and not shipped yet.
+    #[must_use]
+    pub fn reserved(&self) -> u64 {
+        self.levels.reserved()
+    }
+
+    /// The units on hand: the available, locked and reserved ones.
+    #[must_use]
+    pub fn stock(&self) -> u64 {
+        self.levels.stock()
+    }
 }

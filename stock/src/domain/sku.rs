@@ -66,6 +66,12 @@ impl fmt::Display for Sku {
     }
 }
 
+impl PartialEq<str> for Sku {
+    fn eq(&self, text: &str) -> bool {
+        self.as_str() == text
+    }
+}
+
 impl Borrow<str> for Sku {
     fn borrow(&self) -> &str {
         &self.0

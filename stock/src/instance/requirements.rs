@@ -40,6 +40,7 @@ pub(super) async fn prepare_database(config: &Config, store: &Store) -> anyhow::
         // nodes are unknown here.
         (RepositoryKind::RowLock, _) | (_, LockSource::Caller(_)) => Ok(()),
         (_, LockSource::None) => warn_if_only_others_use_lock_nodes(store, database).await,
+        #[cfg(feature = "service")]
         _ => check_lock_nodes_match(&config.node_urls(), store, database).await,
     }
 }

@@ -1,5 +1,6 @@
 //! Opens an [`Inventory`] from typed settings. No environment variable is read.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,9 @@ use crate::store::url::DatabaseUrl;
 /// The shortest allowed retention of the log. A request can be retried safely only while its log
 /// entries exist.
 const MIN_LOG_RETENTION: Duration = Duration::from_secs(3_600);
+
+/// The shortest and the longest timeout.
+const TIMEOUT_RANGE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_hours(24);
 
 /// The settings of an [`Inventory`]. [`Inventory::builder`] makes one.
 #[derive(Debug, Clone)]
@@ -73,6 +77,14 @@ impl InventoryBuilder {
         self
     }
 
+    /// Sets how long a call may take, from a millisecond to a day. The default is 30 seconds. After
+    /// that time, a change that was sent fails with `outcome_unknown`, and any other call with
+    /// `timeout`.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.config.request_timeout = timeout;
+        self
+    }
+
     /// Deletes log entries and closed holds at this age, at least an hour. By default they are
     /// kept. A request that is retried after that time is applied again.
     pub fn retention(mut self, age: Duration) -> Self {
@@ -119,6 +131,12 @@ impl InventoryBuilder {
         if let connections @ ..2 = config.connections {
             return Err(format!(
                 "`connections` is {connections}; expected at least 2"
+            ));
+        }
+        if !TIMEOUT_RANGE.contains(&config.request_timeout) {
+            return Err(format!(
+                "`timeout` is {:?}; expected a millisecond to a day",
+                config.request_timeout
             ));
         }
         match config.retention {

@@ -1,9 +1,11 @@
 //! A request that is being put together. It is sent when it is awaited.
 
+use std::time::Duration;
+
 use super::Inventory;
 use super::error::Error;
 use crate::domain::note::{Reason, Reference};
-use crate::domain::request::RequestId;
+use crate::domain::request::{ExpiresIn, InvalidRequest, RequestId};
 
 /// A request that is sent when it is awaited. It is applied completely or not at all.
 ///
@@ -60,6 +62,17 @@ impl<'a, Action> Call<'a, Action> {
         self
     }
 
+    /// Replaces the action, and keeps the options.
+    pub(super) fn map_action<New>(self, map: impl FnOnce(Action) -> New) -> Call<'a, New> {
+        Call {
+            inventory: self.inventory,
+            action: map(self.action),
+            request_id: self.request_id,
+            reason: self.reason,
+            reference: self.reference,
+        }
+    }
+
     pub(super) fn checked_options(&self) -> Result<CallOptions, Error> {
         let request_id = self.request_id.as_deref().map(RequestId::new).transpose()?;
         Ok(CallOptions {
@@ -68,4 +81,11 @@ impl<'a, Action> Call<'a, Action> {
             reference: self.reference.as_deref().map(Reference::new).transpose()?,
         })
     }
+}
+
+pub(super) fn round_up_to_seconds(time: Duration) -> Result<ExpiresIn, InvalidRequest> {
+    ExpiresIn::seconds(
+        time.as_secs()
+            .saturating_add(u64::from(time.subsec_nanos() > 0)),
+    )
 }

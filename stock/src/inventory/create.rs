@@ -89,7 +89,28 @@ impl Inventory {
     ///
     /// # Cancel safety
     ///
-    /// All records are created or none. Retry the call to be sure.
+    /// All records are created or none, also if the call times out. Retry it to be sure.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use stock::NewRecord;
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create_all([("MUG", 40), ("CAP", 5)]).await?;
+    ///
+    /// // Two sizes of one product.
+    /// let sizes = ["TEE-M", "TEE-L"].map(|sku| NewRecord::new(sku, 10).product(7));
+    /// let created = inventory.create_all(sizes).await?;
+    /// assert!(created[1].is_new);
+    /// assert_eq!(created[1].record.product_id.get(), 7);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn create_all(
         &self,
         records: impl IntoIterator<Item = impl Into<NewRecord>>,
@@ -101,7 +122,11 @@ impl Inventory {
                 records.len()
             )));
         }
-        self.create_all_without_limit(&records).await
+        let created = self.with_timeout(self.create_all_without_limit(&records));
+        created.await.map_err(|error| {
+            let record = error.line().and_then(|line| records.get(line - 1));
+            error.with_named_sku(record.and_then(|record| record.sku.as_deref()))
+        })
     }
 
     /// Like [`create_all`](Self::create_all), for any number of records.
@@ -163,7 +188,7 @@ impl Inventory {
                 .await?,
         );
         for binding in &new_bindings {
-            self.skus.forget(&binding.sku, binding.variant_id);
+            self.caches.skus.forget(&binding.sku, binding.variant_id);
         }
         if let Some(cache) = self.instance.cache() {
             for record in inserted.values() {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::order_totals::OrderTotals;
 use crate::domain::code::Code;
@@ -16,14 +17,20 @@ use crate::engine::JobError;
 use crate::repository::RepositoryError;
 use crate::store::StoreError;
 
-/// Why a call failed. Nothing has changed, unless the [`code`](Self::code) is `outcome_unknown`.
+/// How long to wait before a retry, unless the error knows better.
+const DEFAULT_RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Why a call failed. It has the same [code](Self::code) and details as the HTTP service's error.
 ///
-/// A call may succeed later if the [status](Code::status) of its code is 503. Retry a change with
-/// its [request id](Self::request_id).
+/// No units have moved, unless the code is `outcome_unknown`. If the error [is
+/// retryable](Self::is_retryable), repeat the call with the same [request id](Self::request_id).
 #[derive(Debug, Clone)]
 pub struct Error {
     kind: Box<ErrorKind>,
     line: Option<usize>,
+    /// The record of the line, for a cause that names no record itself.
+    key: Option<StockKey>,
+    sku: Option<Sku>,
     /// Text to append to the message, such as what happened to the order's units.
     explanation: Option<Box<str>>,
     order: Option<Box<OrderTotals>>,
@@ -60,6 +67,20 @@ pub(crate) enum ErrorKind {
     /// The inventory could not be [opened](super::InventoryBuilder::open).
     #[error(transparent)]
     Open(Arc<dyn std::error::Error + Send + Sync>),
+    #[error("the inventory is closed")]
+    Closed,
+    /// The health check has found a server without which the inventory cannot work.
+    #[error("{problems}")]
+    NotReady {
+        problems: String,
+        retry_after: Duration,
+    },
+    #[error("the request took too long")]
+    Timeout,
+    #[error("request {0} timed out but may still be applied; retry it with the same id")]
+    StillRunning(RequestId),
+    #[error("{cause}: discard your copy, get a new cursor, and read all records again")]
+    ChangesPruned { cause: &'static str },
 }
 
 impl Error {
@@ -70,7 +91,7 @@ impl Error {
     /// Match on the code rather than the message, whose wording can change.
     ///
     /// ```
-    /// use stock::domain::code::Code;
+    /// use stock::Code;
     ///
     /// # #[tokio::main]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -83,6 +104,7 @@ impl Error {
     /// let too_many = order.lock([("TEE-M", 3)]).await.unwrap_err();
     /// assert_eq!(too_many.code(), Code::InsufficientStock);
     /// assert_eq!(too_many.code().name(), "insufficient_stock");
+    /// assert_eq!(too_many.sku(), Some("TEE-M"));
     /// assert_eq!(too_many.available(), Some(2));
     ///
     /// let unknown_sku = order.lock([("TEE-XL", 1)]).await.unwrap_err();
@@ -99,7 +121,33 @@ impl Error {
             }
             ErrorKind::UnknownSku { .. } => Code::NotFound,
             ErrorKind::AlreadyBound { .. } | ErrorKind::AlreadyExists { .. } => Code::AlreadyExists,
-            ErrorKind::Open(_) => Code::NotReady,
+            ErrorKind::Open(_) | ErrorKind::Closed | ErrorKind::NotReady { .. } => Code::NotReady,
+            ErrorKind::Timeout => Code::Timeout,
+            ErrorKind::StillRunning(_) => Code::OutcomeUnknown,
+            ErrorKind::ChangesPruned { .. } => Code::ChangesPruned,
+        }
+    }
+
+    /// Whether the same call may succeed later, because a server is down or busy. Retry a change
+    /// with the same request id, so that it is applied only once. A rejection, such as
+    /// `insufficient_stock`, is not retryable, and neither is a call to a closed inventory.
+    #[must_use]
+    pub fn is_retryable(&self) -> bool {
+        match self.kind() {
+            ErrorKind::Closed => false,
+            ErrorKind::Open(error) => is_caused_by_outage(error.as_ref()),
+            _ => self.code().status() == 503,
+        }
+    }
+
+    /// How long to wait before a retry, or `None` if the error [is not
+    /// retryable](Self::is_retryable).
+    #[must_use]
+    pub fn retry_after(&self) -> Option<Duration> {
+        match self.kind() {
+            ErrorKind::Repository(RepositoryError::LockContended { retry_after, .. })
+            | ErrorKind::NotReady { retry_after, .. } => Some(*retry_after),
+            _ => self.is_retryable().then_some(DEFAULT_RETRY_DELAY),
         }
     }
 
@@ -118,12 +166,47 @@ impl Error {
     #[must_use]
     pub fn key(&self) -> Option<StockKey> {
         match self.kind() {
-            ErrorKind::Repository(RepositoryError::Rejected(
-                Rejection::NotAllowed { key, .. }
-                | Rejection::NotFound { key }
-                | Rejection::Resident { key },
-            )) => Some(*key),
+            ErrorKind::Repository(
+                RepositoryError::Rejected(
+                    Rejection::NotAllowed { key, .. }
+                    | Rejection::NotFound { key }
+                    | Rejection::Resident { key },
+                )
+                | RepositoryError::LockContended { key, .. }
+                | RepositoryError::LeaseLost { key }
+                | RepositoryError::StaleFence { key, .. },
+            ) => Some(*key),
             ErrorKind::AlreadyExists { record } => Some(record.key),
+            _ => self.key,
+        }
+    }
+
+    /// The SKU that caused the error, if there is one.
+    #[must_use]
+    pub fn sku(&self) -> Option<&str> {
+        match self.kind() {
+            ErrorKind::UnknownSku { sku } | ErrorKind::AlreadyBound { sku, .. } => {
+                Some(sku.as_str())
+            }
+            _ => self.sku.as_ref().map(Sku::as_str),
+        }
+    }
+
+    /// The variant of the [record](Self::key) that caused the error, or the variant that already
+    /// has the [SKU](Self::sku).
+    #[must_use]
+    pub fn variant_id(&self) -> Option<Id> {
+        match self.kind() {
+            ErrorKind::AlreadyBound { variant_id, .. } => Some(*variant_id),
+            _ => Some(self.key()?.variant_id),
+        }
+    }
+
+    /// The existing record, if a new one conflicts with it.
+    #[must_use]
+    pub fn record(&self) -> Option<StockRecord> {
+        match self.kind() {
+            ErrorKind::AlreadyExists { record } => Some(*record),
             _ => None,
         }
     }
@@ -134,6 +217,7 @@ impl Error {
     pub fn request_id(&self) -> Option<&RequestId> {
         match self.kind() {
             ErrorKind::Repository(error) => error.request_id(),
+            ErrorKind::StillRunning(request_id) => Some(request_id),
             _ => None,
         }
     }
@@ -176,12 +260,6 @@ impl Error {
         }
     }
 
-    /// Returns the text that is appended to the message, such as what happened to the order's
-    /// units.
-    pub(crate) fn explanation(&self) -> Option<&str> {
-        self.explanation.as_deref()
-    }
-
     pub(super) fn with_explanation(mut self, explanation: Option<String>) -> Self {
         self.explanation = explanation.map(Into::into);
         self
@@ -198,6 +276,20 @@ impl Error {
         self
     }
 
+    /// Attributes the error to the line at this zero-based index, whose record has this key.
+    pub(super) fn at_line_with_key(mut self, index: usize, key: StockKey) -> Self {
+        self.key = Some(key);
+        self.at_line_index(index)
+    }
+
+    /// Adds the SKU of the error's line or record. An outage has neither, and gets no SKU.
+    pub(super) fn with_named_sku(mut self, sku: Option<&str>) -> Self {
+        if self.line.is_some() || self.key().is_some() {
+            self.sku = sku.and_then(|sku| Sku::new(sku).ok());
+        }
+        self
+    }
+
     /// Converts the error of a job, and attributes it to the line that caused it, if any. `keys`
     /// holds the record key of each line.
     pub(super) fn from_job_error(job_error: JobError, keys: &[StockKey]) -> Self {
@@ -210,7 +302,7 @@ impl Error {
         // that record are affected alike.
         let first_of_record = || keys.iter().position(|key| Some(*key) == error.key());
         match line.or_else(first_of_record) {
-            Some(index) => error.at_line_index(index),
+            Some(index) => error.at_line_with_key(index, keys[index]),
             None => error,
         }
     }
@@ -227,9 +319,15 @@ impl fmt::Display for Error {
         if let Some(line) = self.line {
             write!(f, "line {line}: ")?;
         }
-        match self.explanation() {
-            Some(explanation) => write!(f, "{}; {explanation}", self.kind),
-            None => self.kind.fmt(f),
+        let mut cause = self.kind.to_string();
+        // The layers below the inventory know only ids, which mean nothing to a shop with SKUs.
+        if let (Some(key), Some(sku)) = (self.key(), &self.sku) {
+            let by_sku = format!("`{sku}` in warehouse {}", key.warehouse_id);
+            cause = cause.replacen(&key.to_string(), &by_sku, 1);
+        }
+        match &self.explanation {
+            Some(explanation) => write!(f, "{cause}; {explanation}"),
+            None => f.write_str(&cause),
         }
     }
 }
@@ -245,10 +343,22 @@ impl From<ErrorKind> for Error {
         Self {
             kind: Box::new(kind),
             line: None,
+            key: None,
+            sku: None,
             explanation: None,
             order: None,
         }
     }
+}
+
+/// Whether this error, or one of its sources, comes from a server that is down or busy.
+fn is_caused_by_outage(error: &(dyn std::error::Error + 'static)) -> bool {
+    let mut chain = std::iter::successors(Some(error), |error| error.source());
+    let code = chain.find_map(|error| {
+        let of_store = error.downcast_ref().map(StoreError::code);
+        of_store.or_else(|| error.downcast_ref().map(RepositoryError::code))
+    });
+    code.is_some_and(|code| code.status() == 503)
 }
 
 /// Implements `From` for each source type by first converting it to the type after the arrow.

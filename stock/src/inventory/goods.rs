@@ -1,26 +1,25 @@
-//! Goods that are received or written off.
+//! Goods that are received, written off or counted, one record at a time.
 
 use super::Inventory;
+use super::basket::{Basket, BasketOperation};
 use super::call::Call;
 use super::error::Error;
+use super::line::Line;
 use super::name::RecordName;
-use crate::domain::operation::{Operation, Quantity, StockKey};
+use crate::domain::operation::Operation;
 use crate::domain::record::StockRecord;
-use crate::domain::request::{Change, Request};
-use crate::domain::unit_of_work::Rejection;
 use crate::repository::BoxFuture;
 
-/// The action of [`Inventory::add`] and [`Inventory::remove`]. Its call returns the record after
-/// the change.
+/// The action of [`Inventory::add`], [`Inventory::remove`] and [`Inventory::count`]. Its call
+/// returns the record after the change.
 #[derive(Debug, Clone)]
 pub struct Adjustment {
-    name: RecordName,
-    quantity: u64,
-    change: fn(StockKey, Quantity) -> Change,
+    operation: BasketOperation,
+    line: Line,
 }
 
 impl Inventory {
-    /// Adds units that were received.
+    /// Adds units that were received. For several records, use a [basket](Self::basket).
     ///
     /// # Examples
     ///
@@ -43,15 +42,9 @@ impl Inventory {
     /// # }
     /// ```
     pub fn add(&self, name: impl Into<RecordName>, quantity: u64) -> Call<'_, Adjustment> {
-        let change = |key, quantity| Change::new(key, Operation::Add, quantity);
-        let name = name.into();
-        Call::new(
-            self,
-            Adjustment {
-                name,
-                quantity,
-                change,
-            },
+        self.adjust(
+            BasketOperation::Logged(Operation::Add),
+            Line::new(name, quantity),
         )
     }
 
@@ -64,7 +57,7 @@ impl Inventory {
     /// # Examples
     ///
     /// ```
-    /// use stock::domain::code::Code;
+    /// use stock::Code;
     ///
     /// # #[tokio::main]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -84,15 +77,62 @@ impl Inventory {
     /// # }
     /// ```
     pub fn remove(&self, name: impl Into<RecordName>, quantity: u64) -> Call<'_, Adjustment> {
-        let (name, change) = (name.into(), Change::remove);
-        Call::new(
-            self,
-            Adjustment {
-                name,
-                quantity,
-                change,
-            },
+        self.adjust(BasketOperation::Remove, Line::new(name, quantity))
+    }
+
+    /// Sets the stock to what was counted, which the log records as a `reset`. Count the locked and
+    /// reserved units too, even if they are packed, because they stay in stock until they are
+    /// shipped. A smaller count fails with `below_committed`.
+    ///
+    /// # Examples
+    ///
+    /// Units may be shipped or received while you count. So read the stock first, and pass it to
+    /// [`expected`](Call::expected).
+    ///
+    /// ```
+    /// use stock::Code;
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("MUG", 16).await?;
+    ///
+    /// let before = inventory.get("MUG").await?.stock();
+    /// let mugs = inventory.count("MUG", 15).expected(before).request_id("count-1").await?;
+    /// assert_eq!(mugs.stock(), 15);
+    ///
+    /// // The stock has changed since `before` was read, so the shelf must be counted again.
+    /// let error = inventory.count("MUG", 14).expected(before).await.unwrap_err();
+    /// assert_eq!(error.code(), Code::VersionConflict);
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn count(&self, name: impl Into<RecordName>, counted: u64) -> Call<'_, Adjustment> {
+        self.adjust(
+            BasketOperation::Logged(Operation::Reset),
+            Line::new(name, counted),
         )
+    }
+
+    fn adjust(&self, operation: BasketOperation, line: Line) -> Call<'_, Adjustment> {
+        Call::new(self, Adjustment { operation, line })
+    }
+}
+
+impl Call<'_, Adjustment> {
+    /// Rejects a [count](Inventory::count) with `version_conflict` unless the record still has this
+    /// stock.
+    pub fn expected(mut self, stock: u64) -> Self {
+        self.action.line = self.action.line.expected(stock);
+        self
+    }
+
+    /// Rejects the change with `version_conflict` unless the record still has this version.
+    pub fn version(mut self, version: u64) -> Self {
+        self.action.line = self.action.line.version(version);
+        self
     }
 }
 
@@ -101,18 +141,9 @@ impl<'a> IntoFuture for Call<'a, Adjustment> {
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move {
-            let options = self.checked_options()?;
-            let names = [self.action.name];
-            let keys = self.inventory.keys_of_request(&options.request_id, &names);
-            let key = keys.await.map_err(Error::without_line)?[0];
-            let mut change = (self.action.change)(key, Quantity::new(self.action.quantity)?);
-            change.reason = options.reason;
-            change.reference = options.reference;
-            let request = Request::one(change).id(options.request_id);
-            let answer = self.inventory.apply(request).await;
-            let record = answer.map_err(Error::without_line)?.records.pop();
-            Ok(record.ok_or(Rejection::NotFound { key })?)
-        })
+        let basket = self.map_action(|Adjustment { operation, line }| Basket {
+            lines: vec![(operation, line)],
+        });
+        Box::pin(async move { Ok(basket.await.map_err(Error::without_line)?.records[0]) })
     }
 }

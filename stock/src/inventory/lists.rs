@@ -1,5 +1,6 @@
-//! Pages of records, log entries, holds and the change feed, with the SKU of each entry.
+//! Pages of records, log entries and holds, with the SKU of each entry.
 
+use std::borrow::Borrow;
 use std::time::Instant;
 
 use super::Inventory;
@@ -12,10 +13,11 @@ use crate::domain::operation::{Id, MAX_INTEGER, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::OrderId;
 use crate::domain::sku::{MAX_SKU, Sku, WithSku};
-use crate::store::feed::{ChangeCursor, FeedHead};
 use crate::store::{Filter, Page, PageSize, RecordSearch, SkuPrefixSearch};
 
 /// The records that [`Inventory::list`] returns. They are in all warehouses unless one is set.
+///
+/// An id can be a plain number, or an [`Id`] from a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub struct Selection {
@@ -40,7 +42,7 @@ impl Selection {
     }
 
     /// The records with fewer available units than this. The search for a page ends after half the
-    /// request timeout, which is 15 seconds by default. Then the page can be short or empty
+    /// [timeout](super::InventoryBuilder::timeout). Then the page can be short or empty
     /// although more follow.
     pub fn available_below(units: u64) -> Self {
         Self::from_criterion(Criterion::AvailableBelow(units))
@@ -64,23 +66,24 @@ impl Selection {
     }
 
     /// The records of a variant.
-    pub fn variant(variant_id: u64) -> Self {
-        Self::from_criterion(Criterion::Variant(variant_id))
+    pub fn variant(variant_id: impl Borrow<u64>) -> Self {
+        Self::from_criterion(Criterion::Variant(*variant_id.borrow()))
     }
 
     /// The records of these variants in one warehouse, which is 0 unless it is set.
-    pub fn variants(variant_ids: impl IntoIterator<Item = u64>) -> Self {
-        Self::from_criterion(Criterion::Variants(variant_ids.into_iter().collect()))
+    pub fn variants(variant_ids: impl IntoIterator<Item = impl Borrow<u64>>) -> Self {
+        let ids = variant_ids.into_iter().map(|id| *id.borrow());
+        Self::from_criterion(Criterion::Variants(ids.collect()))
     }
 
     /// The records of all variants of a product.
-    pub fn product(product_id: u64) -> Self {
-        Self::from_criterion(Criterion::Product(product_id))
+    pub fn product(product_id: impl Borrow<u64>) -> Self {
+        Self::from_criterion(Criterion::Product(*product_id.borrow()))
     }
 
     /// Leaves out the records of other warehouses.
-    pub fn warehouse(mut self, warehouse_id: u64) -> Self {
-        self.warehouse_id = Some(warehouse_id);
+    pub fn warehouse(mut self, warehouse_id: impl Borrow<u64>) -> Self {
+        self.warehouse_id = Some(*warehouse_id.borrow());
         self
     }
 
@@ -92,12 +95,6 @@ impl Selection {
     }
 }
 
-/// A page of the feed.
-pub(crate) struct ChangePage {
-    pub(crate) items: Vec<WithSku<LoggedEntry>>,
-    pub(crate) next: ChangeCursor,
-}
-
 impl Inventory {
     /// Returns a page of records from the database, oldest first unless the selection has another
     /// order. `cursor` is the `next` of the previous page.
@@ -107,9 +104,7 @@ impl Inventory {
     /// Keep passing `next` as the cursor until it is `None`.
     ///
     /// ```
-    /// use stock::Selection;
-    /// use stock::domain::sku::Sku;
-    /// use stock::store::PageSize;
+    /// use stock::{PageSize, Selection};
     ///
     /// # #[tokio::main]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -125,13 +120,23 @@ impl Inventory {
     /// assert_eq!(first.items.len(), 2);
     ///
     /// let second = inventory.list(&Selection::all(), first.next, size).await?;
-    /// assert_eq!(second.items[0].sku, Some(Sku::new("MUG")?));
+    /// assert_eq!(second.items[0].sku.as_ref().unwrap(), "MUG");
     /// assert_eq!(second.items[0].item.available(), 10);
     /// assert_eq!(second.next, None);
     /// # Ok(())
     /// # }
     /// ```
     pub async fn list(
+        &self,
+        selection: &Selection,
+        cursor: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<WithSku<StockRecord>>, Error> {
+        self.with_timeout(self.read_list(selection, cursor, size))
+            .await
+    }
+
+    async fn read_list(
         &self,
         selection: &Selection,
         cursor: Option<u64>,
@@ -217,43 +222,109 @@ impl Inventory {
     }
 
     /// Returns a page of the changes of a record, newest first.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use stock::{Operation, PageSize};
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("MUG", 10).await?;
+    /// inventory.add("MUG", 6).await?;
+    ///
+    /// let page = inventory.log("MUG", None, PageSize::default()).await?;
+    /// let newest = &page.items[0].item.entry;
+    /// assert_eq!(newest.action, Operation::Add);
+    /// assert_eq!((newest.before.stock(), newest.after.stock()), (10, 16));
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn log(
         &self,
         name: impl Into<RecordName>,
         cursor: Option<u64>,
         size: PageSize,
     ) -> Result<Page<WithSku<LoggedEntry>>, Error> {
-        let key = self.key(name).await?;
-        let page = self.store().logs(key, cursor, size);
-        let page = self
-            .write_back_then_read(WriteBackScope::Record(key), page)
-            .await?;
-        if page.items.is_empty() {
-            // Read the record to fail with `not_found` if it does not exist. An empty page alone
-            // could also mean that the log was pruned.
-            self.repository().get(key).await?;
-        }
-        self.page_with_skus(page, |logged| logged.entry.key).await
+        self.read_record(name.into(), |key| async move {
+            let page = self.store().logs(key, cursor, size);
+            let page = self
+                .write_back_then_read(WriteBackScope::Record(key), page)
+                .await?;
+            if page.items.is_empty() {
+                // Read the record to fail with `not_found` if it does not exist. An empty page
+                // alone could also mean that the log was pruned.
+                self.repository().get(key).await?;
+            }
+            self.page_with_skus(page, |logged| logged.entry.key).await
+        })
+        .await
     }
 
     /// Returns a page of the open holds of a record, newest first.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use stock::PageSize;
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("MUG", 10).await?;
+    /// inventory.order("42").lock([("MUG", 2)]).await?;
+    ///
+    /// let page = inventory.open_holds("MUG", None, PageSize::default()).await?;
+    /// let hold = &page.items[0].item;
+    /// assert_eq!((hold.order_id.as_str(), hold.held.locked), ("42", 2));
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn open_holds(
         &self,
         name: impl Into<RecordName>,
         cursor: Option<u64>,
         size: PageSize,
     ) -> Result<Page<WithSku<Hold>>, Error> {
-        let key = self.key(name).await?;
-        let record = self.repository().get(key).await?;
-        let page = self.store().open_holds_of_record(record.id, cursor, size);
-        let page = self
-            .write_back_then_read(WriteBackScope::Record(key), page)
-            .await?;
-        self.page_with_skus(page, |hold| hold.key).await
+        self.read_record(name.into(), |key| async move {
+            let record = self.repository().get(key).await?;
+            let page = self.store().open_holds_of_record(record.id, cursor, size);
+            let page = self
+                .write_back_then_read(WriteBackScope::Record(key), page)
+                .await?;
+            self.page_with_skus(page, |hold| hold.key).await
+        })
+        .await
     }
 
     /// Returns a page of the holds of an order, newest first, including closed and expired ones. If
     /// `warehouse_id` is set, returns only the holds in that warehouse.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use stock::{HoldState, PageSize};
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("MUG", 10).await?;
+    /// let order = inventory.order("42");
+    /// order.lock([("MUG", 2)]).await?;
+    /// order.cancel().await?;
+    ///
+    /// let page = inventory.order_holds("42", None, None, PageSize::default()).await?;
+    /// assert_eq!(page.items[0].item.state, HoldState::Closed);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn order_holds(
         &self,
         order_id: &str,
@@ -266,34 +337,11 @@ impl Inventory {
         let page = self
             .store()
             .order_holds(&order_id, warehouse_id, cursor, size);
-        let page = self.write_back_then_read(WriteBackScope::All, page).await?;
-        self.page_with_skus(page, |hold| hold.key).await
-    }
-
-    /// Returns how far consumers can read the log. `earlier` is the result of the previous call.
-    pub(crate) async fn feed_head(&self, earlier: &FeedHead) -> Result<FeedHead, Error> {
-        Ok(self.store().read_and_advance_feed_head(earlier).await?)
-    }
-
-    /// Returns the next page of changes between a cursor and the head, or `None` if some of them
-    /// have been pruned.
-    pub(crate) async fn read_change_page_unless_pruned(
-        &self,
-        after: &ChangeCursor,
-        head: &FeedHead,
-    ) -> Result<Option<ChangePage>, Error> {
-        let changes = self.store().changes_after_unless_pruned(after, head);
-        let Some(changes) = self
-            .write_back_then_read(WriteBackScope::Nothing, changes)
-            .await?
-        else {
-            return Ok(None);
-        };
-        let items = self.with_skus(changes.entries, |logged| logged.entry.key);
-        Ok(Some(ChangePage {
-            items: items.await?,
-            next: changes.next,
-        }))
+        self.with_timeout(async {
+            let page = self.write_back_then_read(WriteBackScope::All, page).await?;
+            self.page_with_skus(page, |hold| hold.key).await
+        })
+        .await
     }
 
     async fn page_with_skus<T>(

@@ -100,6 +100,24 @@ impl From<&String> for RecordName {
     }
 }
 
+impl From<&&str> for RecordName {
+    fn from(sku: &&str) -> Self {
+        Self::sku(*sku)
+    }
+}
+
+impl From<&Self> for RecordName {
+    fn from(name: &Self) -> Self {
+        name.clone()
+    }
+}
+
+impl From<Sku> for RecordName {
+    fn from(sku: Sku) -> Self {
+        Self::from(&sku)
+    }
+}
+
 impl From<&Sku> for RecordName {
     fn from(sku: &Sku) -> Self {
         Self::sku(sku.as_str())

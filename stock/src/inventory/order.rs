@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::Inventory;
-use super::call::{Call, CallOptions};
+use super::call::{Call, CallOptions, round_up_to_seconds};
 use super::error::Error;
 use super::line::Line;
 use crate::domain::code::Code;
 use crate::domain::order::{OrderRequest, Verb};
-use crate::domain::request::{ExpiresIn, InvalidRequest, OrderId};
+use crate::domain::request::{InvalidRequest, OrderId};
 use crate::domain::unit_of_work::Answer;
 use crate::repository::{BoxFuture, run_order};
 
@@ -41,7 +41,7 @@ const CHANGED_CART_ADVICE: &str =
 /// order.reserve().lines([("TEE-M", 2)]).reference("pay-1").request_id("42-paid").await?;
 /// order.deduct().request_id("42-shipped").reference("parcel 7").await?;
 /// order.return_lines([("TEE-M", 1)]).request_id("42-returned").await?;
-/// assert_eq!(inventory.get("TEE-M").await?.levels.stock(), 9);
+/// assert_eq!(inventory.get("TEE-M").await?.stock(), 9);
 /// assert_eq!(order.status().await?.unwrap().lines[0].shipped, Some(2));
 /// # Ok(())
 /// # }
@@ -75,6 +75,25 @@ pub struct MoveOrder {
 impl Inventory {
     /// Returns the order with this id, which must have 1 to 64 visible ASCII characters. Its first
     /// lock creates it.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("TEE-M", 10).await?;
+    /// let cart = vec![("TEE-M".to_owned(), 2)];
+    ///
+    /// let order = inventory.order("42");
+    /// order.lock(&cart).request_id("42-cart-1").await?;
+    /// order.reserve().lines(&cart).request_id("42-paid").await?;
+    /// assert_eq!(inventory.get("TEE-M").await?.reserved(), 2);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn order(&self, id: impl Into<String>) -> Order<'_> {
         Order {
             inventory: self,
@@ -82,8 +101,8 @@ impl Inventory {
         }
     }
 
-    /// Applies a request for a whole order, like [`apply`](Self::apply). [`order`](Self::order)
-    /// makes such requests from SKUs.
+    /// Applies a request for a whole order, like [`apply_basket`](Self::apply_basket).
+    /// [`order`](Self::order) makes such requests from SKUs.
     ///
     /// # Cancel safety
     ///
@@ -96,6 +115,7 @@ impl Inventory {
             Ok(answer) => return Ok(answer),
             Err(job_error) => Error::from_job_error(job_error, &keys),
         };
+        let error = self.add_sku(error).await;
         Err(match error.code() {
             Code::RequestConflict if is_lock => {
                 error.with_explanation(Some(CHANGED_CART_ADVICE.to_owned()))
@@ -109,6 +129,18 @@ impl Inventory {
             }
             _ => self.explain_error(error).await,
         })
+    }
+
+    /// Builds a request for a whole order and applies it, both within one timeout.
+    async fn build_and_apply_order(
+        &self,
+        build: impl Future<Output = Result<OrderRequest, Error>>,
+    ) -> Result<Answer, Error> {
+        let deadline = self.deadline();
+        let request = self.finish_by(deadline, None, build).await?;
+        let id = request.request_id.clone();
+        self.finish_by(deadline, Some(&id), self.apply_order(request))
+            .await
     }
 }
 
@@ -169,7 +201,7 @@ impl<'a> Order<'a> {
     /// [`reference`](Call::reference).
     ///
     /// ```
-    /// use stock::domain::code::Code;
+    /// use stock::Code;
     ///
     /// # #[tokio::main]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -182,9 +214,9 @@ impl<'a> Order<'a> {
     ///
     /// let pay = |id| order.reserve().lines([("TEE-M", 2)]).reference(id).request_id("42-paid");
     /// pay("pay-1").await?;
-    /// let levels = inventory.get("TEE-M").await?.levels;
-    /// assert_eq!(levels.locked(), 0);
-    /// assert_eq!(levels.reserved(), 2);
+    /// let shirts = inventory.get("TEE-M").await?;
+    /// assert_eq!(shirts.locked(), 0);
+    /// assert_eq!(shirts.reserved(), 2);
     ///
     /// // If the payment provider notifies you twice, the second call changes nothing.
     /// assert!(pay("pay-1").await?.replayed);
@@ -259,11 +291,11 @@ impl<'a> Order<'a> {
     /// order.reserve().lines([("TEE-M", 3)]).reference("pay-1").request_id("42-paid").await?;
     ///
     /// order.deduct().lines([("TEE-M", 1)]).request_id("42-parcel-1").await?;
-    /// assert_eq!(inventory.get("TEE-M").await?.levels.stock(), 9);
+    /// assert_eq!(inventory.get("TEE-M").await?.stock(), 9);
     ///
     /// // The second parcel has the rest.
     /// order.deduct().request_id("42-parcel-2").await?;
-    /// assert_eq!(inventory.get("TEE-M").await?.levels.stock(), 7);
+    /// assert_eq!(inventory.get("TEE-M").await?.stock(), 7);
     /// # Ok(())
     /// # }
     /// ```
@@ -353,7 +385,7 @@ impl<'a> IntoFuture for Call<'a, LockOrder> {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             self.inventory
-                .apply_order(self.build_request().await?)
+                .build_and_apply_order(self.build_request())
                 .await
         })
     }
@@ -391,7 +423,7 @@ impl<'a> IntoFuture for Call<'a, MoveOrder> {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             self.inventory
-                .apply_order(self.build_request().await?)
+                .build_and_apply_order(self.build_request())
                 .await
         })
     }
@@ -402,11 +434,4 @@ fn order_request(options: CallOptions, order_id: &str, verb: Verb) -> Result<Ord
     request.reason = options.reason;
     request.reference = options.reference;
     Ok(request)
-}
-
-fn round_up_to_seconds(time: Duration) -> Result<ExpiresIn, InvalidRequest> {
-    ExpiresIn::seconds(
-        time.as_secs()
-            .saturating_add(u64::from(time.subsec_nanos() > 0)),
-    )
 }

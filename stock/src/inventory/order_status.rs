@@ -63,6 +63,15 @@ impl Order<'_> {
         cursor: Option<u64>,
         size: PageSize,
     ) -> Result<Option<OrderStatus>, Error> {
+        let status = self.read_status_page(cursor, size);
+        self.inventory.with_timeout(status).await
+    }
+
+    async fn read_status_page(
+        &self,
+        cursor: Option<u64>,
+        size: PageSize,
+    ) -> Result<Option<OrderStatus>, Error> {
         let inventory = self.inventory;
         let order_id = OrderId::new(&self.id)?;
         let page = inventory

@@ -32,27 +32,54 @@ pub struct EarlierAnswer {
 impl Inventory {
     /// Applies a request completely or not at all, and returns when it is durable. If the request
     /// is retried with the same id, it changes nothing and gets the same response. A rejection
-    /// names the [line](Error::line) of its change.
+    /// names the [line](Error::line) of its change. [`basket`](Self::basket) builds such a request
+    /// from SKUs and plain numbers.
     ///
     /// The resident repository acknowledges a `lock` as soon as Redis has accepted it.
     ///
     /// # Cancel safety
     ///
     /// The request may still be applied. Retry it with the same id to learn the outcome.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use stock::{Change, Operation, Quantity, Request, RequestId};
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// let key = inventory.create("TEE-M", 10).await?.key;
+    ///
+    /// let delivery = Change::new(key, Operation::Add, Quantity::new(5)?);
+    /// let request = Request::one(delivery).id(RequestId::new("delivery-7")?);
+    /// assert_eq!(inventory.apply(request).await?.records[0].stock(), 15);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn apply(&self, request: Request) -> Result<Answer, Error> {
+        let id = request.request_id.clone();
+        self.finish_by(self.deadline(), Some(&id), self.apply_basket(request))
+            .await
+    }
+
+    /// Like [`apply`](Self::apply), without the timeout.
+    pub(crate) async fn apply_basket(&self, request: Request) -> Result<Answer, Error> {
         let mut keys = Vec::with_capacity(request.changes.len());
         for (index, change) in request.changes.iter().enumerate() {
-            change
-                .check()
-                .map_err(|error| Error::from(error).at_line_index(index))?;
+            if let Err(error) = change.check() {
+                let error = Error::from(error).at_line_with_key(index, change.key);
+                return Err(self.add_sku(error).await);
+            }
             keys.push(change.key);
         }
-        match self.repository().run(Job::new(request)).await {
-            Ok(answer) => Ok(answer),
-            Err(job_error) => Err(self
-                .explain_error(Error::from_job_error(job_error, &keys))
-                .await),
-        }
+        let error = match self.repository().run(Job::new(request)).await {
+            Ok(answer) => return Ok(answer),
+            Err(job_error) => Error::from_job_error(job_error, &keys),
+        };
+        Err(self.explain_error(self.add_sku(error).await).await)
     }
 
     /// Applies valid requests independently of each other, in one transaction where the repository
@@ -117,7 +144,33 @@ impl Inventory {
 
     /// Returns the response to the request with this id, or `None` if it has not been applied yet.
     /// In that case it may still be in flight.
-    pub async fn earlier_answer(&self, id: &RequestId) -> Result<Option<EarlierAnswer>, Error> {
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("TEE-M", 10).await?;
+    /// inventory.order("42").lock([("TEE-M", 2)]).request_id("42-cart-1").await?;
+    ///
+    /// let answer = inventory.earlier_answer("42-cart-1").await?.unwrap();
+    /// assert_eq!(answer.records[0].item.available(), 8);
+    /// assert_eq!(inventory.earlier_answer("42-paid").await?, None);
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn earlier_answer(
+        &self,
+        request_id: impl AsRef<str>,
+    ) -> Result<Option<EarlierAnswer>, Error> {
+        let id = RequestId::new(request_id.as_ref())?;
+        self.with_timeout(self.read_earlier_answer(&id)).await
+    }
+
+    async fn read_earlier_answer(&self, id: &RequestId) -> Result<Option<EarlierAnswer>, Error> {
         let entries = self.log_entries_of_request(id).await?;
         if entries.is_empty() {
             return Ok(None);

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quick_cache::unsync::Cache;
+use tokio::time::timeout;
 
 use super::Inventory;
 use super::error::{Error, ErrorKind};
@@ -29,6 +30,9 @@ const MAX_CACHED_BINDINGS: usize = 100_000;
 
 /// How long a binding stays cached.
 const BINDING_CACHE_TTL: Duration = Duration::from_secs(300);
+
+/// How long to wait for the SKUs to show in a response, once the request's outcome is known.
+const RESPONSE_SKU_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A cache of the bindings between SKUs and variants, in both directions.
 pub(super) struct SkuCache {
@@ -73,6 +77,20 @@ impl std::fmt::Debug for SkuCache {
 
 impl Inventory {
     /// Returns the key of a record. The record need not exist, but its SKU must.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// let shirts = inventory.create("TEE-M", 10).await?;
+    /// assert_eq!(inventory.key("TEE-M").await?, shirts.key);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn key(&self, name: impl Into<RecordName>) -> Result<StockKey, Error> {
         let keys = self.keys(&[name.into()]).await;
         Ok(keys.map_err(Error::without_line)?[0])
@@ -80,18 +98,61 @@ impl Inventory {
 
     /// Like [`key`](Self::key) for several records, in their order. Only SKUs that are not cached
     /// need the database.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use stock::RecordName;
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("TEE-M", 10).await?;
+    /// let names = [0, 2].map(|warehouse| RecordName::sku("TEE-M").warehouse(warehouse));
+    ///
+    /// let keys = inventory.keys(&names).await?;
+    /// assert_eq!(keys[0].variant_id, keys[1].variant_id);
+    /// assert_eq!(keys[1].warehouse_id.get(), 2);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn keys(&self, names: &[RecordName]) -> Result<Vec<StockKey>, Error> {
-        let mut skus = Vec::new();
-        for (index, name) in names.iter().enumerate() {
-            if let Some(sku) = name.named_sku() {
-                skus.push(Sku::new(sku).map_err(|error| Error::from(error).at_line_index(index))?);
-            }
-        }
-        let variants = self.variants_of(&skus).await?;
+        let variants = self.variants_of(&skus_in(names)?).await?;
         let keys = names.iter().map(|name| key_of(name, &variants));
         keys.enumerate()
             .map(|(index, key)| key.map_err(|error| error.at_line_index(index)))
             .collect()
+    }
+
+    /// Like [`keys`](Self::keys), but leaves out unknown SKUs.
+    pub(super) async fn keys_of_known_skus(
+        &self,
+        names: &[RecordName],
+    ) -> Result<Vec<StockKey>, Error> {
+        let skus = skus_in(names).map_err(Error::without_line)?;
+        let variants = self.variants_of(&skus).await?;
+        let is_known = |name: &&RecordName| {
+            name.named_sku()
+                .is_none_or(|sku| variants.contains_key(sku))
+        };
+        let known = names.iter().filter(is_known);
+        known.map(|name| key_of(name, &variants)).collect()
+    }
+
+    /// Runs a read of one record under the timeout. An error about the record gets its SKU.
+    pub(super) async fn read_record<T, F: Future<Output = Result<T, Error>>>(
+        &self,
+        name: RecordName,
+        read: impl FnOnce(StockKey) -> F,
+    ) -> Result<T, Error> {
+        let work = async {
+            let keys = self.keys(std::slice::from_ref(&name)).await;
+            read(keys.map_err(Error::without_line)?[0]).await
+        };
+        let result = self.with_timeout(work).await;
+        result.map_err(|error| error.with_named_sku(name.named_sku()))
     }
 
     /// Like [`keys`](Self::keys), for the request with this id. A request with an unknown SKU
@@ -121,17 +182,38 @@ impl Inventory {
     }
 
     /// Returns the variants of these SKUs, which may be former ones. Unknown SKUs are left out.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use stock::Sku;
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// let shirts = inventory.create("TEE-M", 10).await?;
+    ///
+    /// let variants = inventory.variants_of(&[Sku::new("TEE-M")?, Sku::new("CAP")?]).await?;
+    /// assert_eq!(variants.get("TEE-M"), Some(&shirts.key.variant_id));
+    /// assert_eq!(variants.get("CAP"), None);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn variants_of(&self, skus: &[Sku]) -> Result<HashMap<Sku, Id>, Error> {
-        let cache = &self.skus.variants;
+        let cache = &self.caches.skus.variants;
         let invalidations = self.record_cache_clear_count();
         let renames = self.sku_invalidation_count();
         let (mut found, missing) = cache.look_up(skus, invalidations);
         for skus in missing.chunks(MAX_PAGE as usize) {
-            for (sku, binding) in Box::pin(self.store().bindings_of_skus(skus)).await? {
+            let bindings = async { Ok(self.store().bindings_of_skus(skus).await?) };
+            for (sku, binding) in Box::pin(self.with_timeout(bindings)).await? {
                 cache.insert(sku.clone(), binding.variant_id, invalidations);
                 found.insert(sku, binding.variant_id);
                 // Cache the variant's current SKU too, because the response will need it.
-                self.skus
+                self.caches
+                    .skus
                     .skus
                     .insert(binding.variant_id, binding.sku, renames);
             }
@@ -140,12 +222,29 @@ impl Inventory {
     }
 
     /// Returns the SKUs of these variants. Variants without one are left out.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// let variant_id = inventory.create("TEE-M", 10).await?.key.variant_id;
+    ///
+    /// let skus = inventory.skus_of(&[variant_id]).await?;
+    /// assert_eq!(&skus[&variant_id], "TEE-M");
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn skus_of(&self, variant_ids: &[Id]) -> Result<HashMap<Id, Sku>, Error> {
-        let cache = &self.skus.skus;
+        let cache = &self.caches.skus.skus;
         let invalidations = self.sku_invalidation_count();
         let (mut found, missing) = cache.look_up(variant_ids, invalidations);
         for variant_ids in missing.chunks(MAX_PAGE as usize) {
-            for binding in Box::pin(self.store().bindings_of_variants(variant_ids)).await? {
+            let bindings = async { Ok(self.store().bindings_of_variants(variant_ids).await?) };
+            for binding in Box::pin(self.with_timeout(bindings)).await? {
                 cache.insert(binding.variant_id, binding.sku.clone(), invalidations);
                 found.insert(binding.variant_id, binding.sku);
             }
@@ -153,21 +252,35 @@ impl Inventory {
         Ok(found)
     }
 
-    /// Like [`skus_of`](Self::skus_of), for the response to a change. It also caches the absence of
-    /// a SKU, which saves a query per response. As a result, a SKU that another instance assigns
-    /// may be missing for up to five minutes.
-    pub(crate) async fn skus_for_response(
-        &self,
-        variant_ids: &[Id],
-    ) -> Result<HashMap<Id, Sku>, Error> {
+    /// Like [`skus_of`](Self::skus_of), for the response to a change, whose outcome is already
+    /// decided. So a SKU that cannot be read in time is left out.
+    ///
+    /// It also caches the absence of a SKU, which saves a query per response. As a result, a SKU
+    /// that another instance assigns may be missing for up to five minutes.
+    pub(crate) async fn skus_for_response(&self, variant_ids: &[Id]) -> HashMap<Id, Sku> {
+        let cache = &self.caches.skus;
         let invalidations = self.sku_invalidation_count();
-        let (mut found, missing) = self.skus.skus.look_up(variant_ids, invalidations);
-        let (_, unknown) = self.skus.without_sku.look_up(&missing, invalidations);
-        found.extend(self.skus_of(&unknown).await?);
-        for variant_id in unknown.into_iter().filter(|id| !found.contains_key(id)) {
-            self.skus.without_sku.insert(variant_id, (), invalidations);
+        let (mut found, missing) = cache.skus.look_up(variant_ids, invalidations);
+        let (_, unknown) = cache.without_sku.look_up(&missing, invalidations);
+        if unknown.is_empty() {
+            return found;
         }
-        Ok(found)
+        if let Ok(Ok(read)) = timeout(RESPONSE_SKU_LOOKUP_TIMEOUT, self.skus_of(&unknown)).await {
+            found.extend(read);
+            for variant_id in unknown.into_iter().filter(|id| !found.contains_key(id)) {
+                cache.without_sku.insert(variant_id, (), invalidations);
+            }
+        }
+        found
+    }
+
+    /// Adds the current SKU of its record to an error.
+    pub(super) async fn add_sku(&self, error: Error) -> Error {
+        let Some(key) = error.key() else {
+            return error;
+        };
+        let skus = self.skus_for_response(&[key.variant_id]).await;
+        error.with_named_sku(skus.get(&key.variant_id).map(Sku::as_str))
     }
 
     /// Pairs each element with the SKU of its record.
@@ -188,13 +301,24 @@ impl Inventory {
     /// How many times the cached SKUs of variants were invalidated, by a rename or by clearing the
     /// cache.
     fn sku_invalidation_count(&self) -> u64 {
-        self.record_cache_clear_count() + self.skus.renames.load(Ordering::SeqCst)
+        self.record_cache_clear_count() + self.caches.skus.renames.load(Ordering::SeqCst)
     }
 
     /// How many times the record cache has been cleared.
     fn record_cache_clear_count(&self) -> u64 {
         self.instance.cache().map_or(0, Cached::clear_count)
     }
+}
+
+/// Checks and returns the SKUs among these names.
+fn skus_in(names: &[RecordName]) -> Result<Vec<Sku>, Error> {
+    let mut skus = Vec::new();
+    for (index, name) in names.iter().enumerate() {
+        if let Some(sku) = name.named_sku() {
+            skus.push(Sku::new(sku).map_err(|error| Error::from(error).at_line_index(index))?);
+        }
+    }
+    Ok(skus)
 }
 
 fn key_of(name: &RecordName, variants: &HashMap<Sku, Id>) -> Result<StockKey, Error> {

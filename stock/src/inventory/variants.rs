@@ -25,6 +25,22 @@ impl Inventory {
     /// # Cancel safety
     ///
     /// The variant may still be renamed. Retry the call to be sure.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create("MUG", 10).await?;
+    /// inventory.rename_sku("MUG", "MUG-BLUE").await?;
+    ///
+    /// assert_eq!(inventory.get("MUG-BLUE").await?, inventory.get("MUG").await?);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn rename_sku(&self, from: &str, to: &str) -> Result<Sku, Error> {
         Ok(self.rename_sku_returning_binding(from, to).await?.sku)
     }
@@ -37,9 +53,10 @@ impl Inventory {
     ) -> Result<SkuBinding, Error> {
         let from = Sku::new(from)?;
         let to = Sku::new(to)?;
-        let renamed = retry_on_conflict(|| self.try_to_rename(&from, &to)).await;
+        let renamed = retry_on_conflict(|| self.try_to_rename(&from, &to));
+        let renamed = self.with_timeout(renamed).await;
         // Invalidate the cached SKUs even after an error, because the commit may have taken effect.
-        self.skus.note_rename();
+        self.caches.skus.note_rename();
         renamed
     }
 

@@ -6,19 +6,16 @@
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures_util::FutureExt as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::control_room::ControlRoom;
 use super::memory::MemoryReservation;
 use super::problem::Problem;
-use super::readiness::Readiness;
-use crate::domain::code::Code;
 use crate::domain::request::RequestId;
 use crate::domain::unit_of_work::Answer;
 use crate::failpoint;
@@ -50,7 +47,6 @@ pub(super) struct AppState {
     /// `None` if this instance neither sends nor accepts forwarded requests.
     pub(super) forwarding: Option<Arc<Forwarding>>,
     pub(super) settings: ServiceSettings,
-    pub(super) readiness: Readiness,
     pub(super) room: ControlRoom,
     /// Cancelled when the shutdown starts.
     pub(super) closing: CancellationToken,
@@ -79,10 +75,8 @@ impl AppState {
             .base
             .queue
             .min(settings.base.clients - settings.base.clients / 4);
-        let inventory = Inventory::sharing(instance.clone());
         Self {
-            readiness: Readiness::new(instance),
-            inventory,
+            inventory: Inventory::sharing(instance),
             forwarding,
             room,
             closing,
@@ -133,7 +127,7 @@ impl AppState {
         })
     }
 
-    /// Runs a read with a permit and the request timeout. Cancelled when the client disconnects.
+    /// Runs a read with a permit. Cancelled when the client disconnects.
     pub(super) async fn run_read<T>(
         &self,
         read: impl Future<Output = Result<T, Error>>,
@@ -142,30 +136,17 @@ impl AppState {
             .reads
             .try_acquire()
             .map_err(|_| Problem::overloaded())?;
-        self.with_request_timeout(read).await
+        Ok(read.await?)
     }
 
-    /// Like [`run_read`](Self::run_read), for a request that has a permit already.
-    pub(super) async fn with_request_timeout<T>(
-        &self,
-        read: impl Future<Output = Result<T, Error>>,
-    ) -> Result<T, Problem> {
-        Ok(timeout(self.settings.base.request_timeout, read)
-            .await
-            .map_err(|_| timeout_problem())??)
-    }
-
-    /// Runs a write under the request timeout. The write keeps running if the client disconnects.
+    /// Runs a write that has no request id. It keeps running if the client disconnects.
     pub(super) async fn run_write<T: Send + 'static>(
         &self,
         permit: WritePermit,
         work: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Problem> {
-        Ok(self
-            .run_uncancellable_with_timeout(permit, work)
-            .await
-            .ok_or_else(timeout_problem)?
-            .map_err(|_| Problem::internal())??)
+        let finished = self.run_uncancellable(permit, work).await;
+        Ok(finished.map_err(|_| Problem::internal())??)
     }
 
     /// Runs the change with this request id, and counts its outcome in the metrics. The change
@@ -186,37 +167,26 @@ impl AppState {
                 started.elapsed(),
             );
         });
-        match self.run_uncancellable_with_timeout(permit, work).await {
-            Some(Ok(answer)) => Ok(answer?),
+        let work = async { Ok(self.run_uncancellable(permit, work).await) };
+        let deadline = self.inventory.deadline();
+        match self.inventory.finish_by(deadline, Some(&id), work).await? {
+            Ok(answer) => Ok(answer?),
             // Report a panic as an unknown outcome, because it may have happened after the commit.
-            Some(Err(_)) => Err(Problem::outcome_unknown(
+            Err(_) => Err(Problem::outcome_unknown(
                 &id,
                 "the request was interrupted; retry it with the same id",
-            )),
-            None => Err(Problem::outcome_unknown(
-                &id,
-                "the request timed out but is still running; retry it with the same id",
             )),
         }
     }
 
-    /// Runs `work` so that it finishes even if the caller is dropped. Resolves to `None` if the
-    /// request times out, or to an error if `work` panics.
-    fn run_uncancellable_with_timeout<T: Send + 'static>(
+    /// Runs `work` so that it finishes even if the caller is dropped. Resolves to an error if
+    /// `work` panics.
+    fn run_uncancellable<T: Send + 'static>(
         &self,
         permit: WritePermit,
         work: impl Future<Output = T> + Send + 'static,
-    ) -> impl Future<Output = Option<std::thread::Result<T>>> {
+    ) -> impl Future<Output = std::thread::Result<T>> {
         let work = AssertUnwindSafe(work).catch_unwind();
-        let work = self.tasks.track_future(work.inspect(|_| drop(permit)));
-        timeout(self.settings.base.request_timeout, FinishOnDrop::new(work)).map(Result::ok)
+        FinishOnDrop::new(self.tasks.track_future(work.inspect(|_| drop(permit))))
     }
-}
-
-fn timeout_problem() -> Problem {
-    Problem::unavailable(
-        Code::Timeout,
-        "the request took too long",
-        Duration::from_secs(1),
-    )
 }

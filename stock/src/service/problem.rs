@@ -16,10 +16,8 @@ use crate::domain::note::InvalidText;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::request::{InvalidRequest, RequestId};
 use crate::domain::sku::Sku;
-use crate::domain::unit_of_work::Rejection;
 use crate::error_chain::chain;
 use crate::inventory::{Error, ErrorKind, OrderTotals};
-use crate::repository::error::RepositoryError;
 
 /// The media type of problems.
 pub(super) const MEDIA_TYPE: &str = "application/problem+json";
@@ -200,11 +198,6 @@ impl Problem {
         self.body.line
     }
 
-    /// The variant that caused the error.
-    pub(super) fn variant_id(&self) -> Option<Id> {
-        Id::new(self.body.variant_id?).ok()
-    }
-
     /// Records which SKU caused the error.
     pub(super) fn with_sku(mut self, sku: Option<&Sku>) -> Self {
         self.body.sku = sku.map(Sku::to_string);
@@ -219,10 +212,10 @@ impl Problem {
         )
     }
 
-    /// Records which stock record caused the error, unless one is already set.
+    /// Records which stock record caused the error.
     pub(super) fn with_record(mut self, key: StockKey) -> Self {
-        self.body.variant_id.get_or_insert(key.variant_id.get());
-        self.body.warehouse_id.get_or_insert(key.warehouse_id.get());
+        self.body.variant_id = Some(key.variant_id.get());
+        self.body.warehouse_id = Some(key.warehouse_id.get());
         self
     }
 }
@@ -267,52 +260,22 @@ impl From<InvalidRequest> for Problem {
 
 impl From<Error> for Problem {
     fn from(error: Error) -> Self {
-        let plain = || Self::new(error.code(), error.kind().to_string());
-        let mut problem = match error.kind() {
-            ErrorKind::Repository(error) => error.clone().into(),
-            ErrorKind::UnknownSku { sku } => plain().with_sku(Some(sku)),
-            ErrorKind::AlreadyBound { sku, variant_id } => {
-                let mut problem = plain().with_sku(Some(sku));
-                problem.body.variant_id = Some(variant_id.get());
-                problem
-            }
-            ErrorKind::AlreadyExists { record } => {
-                let mut problem = plain().with_record(record.key);
-                problem.body.record = Some((*record).into());
-                problem
-            }
-            _ => plain(),
-        };
-        problem.body.available = error.available();
-        problem.body.order = error.order().map(Totals::from);
-        if let Some(history) = error.explanation() {
-            problem.body.detail = format!("{}; {history}", problem.body.detail);
-        }
-        match error.line() {
-            Some(line) => problem.with_line(line),
-            None => problem,
-        }
-    }
-}
-
-impl From<RepositoryError> for Problem {
-    fn from(error: RepositoryError) -> Self {
         let code = error.code();
-        if code.status() >= 500 {
-            tracing::warn!(error = %chain(&error), code = %code.name(), "a request failed");
+        if code.status() >= 500 && matches!(error.kind(), ErrorKind::Repository(_)) {
+            tracing::warn!(error = %chain(error.kind()), code = %code.name(), "a request failed");
         }
         let mut problem = Self::new(code, error.to_string());
-        problem.retry_after = match &error {
-            RepositoryError::LockContended { retry_after, .. } => Some(*retry_after),
-            _ => (code.status() == 503).then_some(Duration::from_secs(1)),
-        };
-        problem.body.request_id = error.request_id().map(RequestId::to_string);
-        match error {
-            RepositoryError::Rejected(
-                Rejection::NotAllowed { key, .. } | Rejection::NotFound { key },
-            ) => problem.with_record(key),
-            _ => problem,
-        }
+        problem.retry_after = error.retry_after();
+        let body = &mut problem.body;
+        body.request_id = error.request_id().map(RequestId::to_string);
+        body.variant_id = error.variant_id().map(Id::get);
+        body.warehouse_id = error.key().map(|key| key.warehouse_id.get());
+        body.sku = error.sku().map(str::to_owned);
+        body.line = error.line();
+        body.record = error.record().map(Record::from);
+        body.available = error.available();
+        body.order = error.order().map(Totals::from);
+        problem
     }
 }
 
@@ -358,6 +321,12 @@ mod tests {
     use crate::domain::levels::LevelsError;
     use crate::domain::operation::Operation;
     use crate::domain::request::OrderId;
+    use crate::domain::unit_of_work::Rejection;
+    use crate::repository::RepositoryError;
+
+    fn problem_of(error: RepositoryError) -> Problem {
+        Error::from(error).into()
+    }
 
     fn parts(problem: &Problem) -> (u16, &'static str) {
         (problem.body.status, problem.body.code.name())
@@ -397,20 +366,20 @@ mod tests {
             (RejectionReason::HoldExpired { order_id }, "hold_expired"),
         ];
         for (reason, code) in reasons {
-            let problem = Problem::from(RepositoryError::from(Rejection::not_allowed(key, reason)));
+            let problem = problem_of(RepositoryError::from(Rejection::not_allowed(key, reason)));
             assert_eq!(
                 (parts(&problem), problem.body.variant_id),
                 ((409, code), Some(1))
             );
         }
         assert_eq!(
-            parts(&Problem::from(RepositoryError::from(Rejection::NotFound {
+            parts(&problem_of(RepositoryError::from(Rejection::NotFound {
                 key
             }))),
             (404, "not_found")
         );
         assert_eq!(
-            parts(&Problem::from(RepositoryError::Overloaded)),
+            parts(&problem_of(RepositoryError::Overloaded)),
             (503, "overloaded")
         );
     }
@@ -421,7 +390,7 @@ mod tests {
         for (millis, seconds) in [(0, "1"), (1, "1"), (1_000, "1"), (1_001, "2")] {
             let retry_after = Duration::from_millis(millis);
             let response =
-                Problem::from(RepositoryError::LockContended { key, retry_after }).into_response();
+                problem_of(RepositoryError::LockContended { key, retry_after }).into_response();
             assert_eq!(response.headers()[RETRY_AFTER], seconds);
         }
     }
@@ -430,7 +399,7 @@ mod tests {
     fn an_unknown_outcome_responds_503_with_the_request_id() {
         let request_id = RequestId::new("mine").unwrap();
         let source = crate::store::StoreError::Conflict(None);
-        let problem = Problem::from(RepositoryError::OutcomeUnknown { request_id, source });
+        let problem = problem_of(RepositoryError::OutcomeUnknown { request_id, source });
         assert_eq!(problem.body.request_id.as_deref(), Some("mine"));
         assert_eq!(parts(&problem), (503, "outcome_unknown"));
     }

@@ -6,7 +6,6 @@ use clap::error::ErrorKind;
 use redlock::RestartGuard;
 
 use super::*;
-use crate::store::DatabaseUrl;
 
 fn with(variable: &str, value: &str) -> Result<Settings, String> {
     let settings =

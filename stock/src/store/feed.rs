@@ -19,7 +19,7 @@ use super::log::lists::{parse_logged_entry, select_in_id_range};
 use super::{Store, StoreError};
 use crate::domain::log::LoggedEntry;
 
-pub(crate) use self::cursor::ChangeCursor;
+pub use self::cursor::ChangeCursor;
 
 const MAX_ENTRIES_PER_RESPONSE: usize = 1_000;
 

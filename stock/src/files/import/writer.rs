@@ -369,6 +369,7 @@ where
 /// Whether a retry might succeed. It cannot if the record is resident and the import was started
 /// without the instances' settings, because the record then stays unreachable.
 fn may_succeed_on_retry(inventory: &Inventory, error: &Error) -> bool {
-    let is_unreachable = error.key().is_some() && inventory.instance().resident().is_none();
-    error.code().status() == 503 && !is_unreachable
+    let is_unreachable =
+        error.code() == Code::Resident && inventory.instance().resident().is_none();
+    error.is_retryable() && !is_unreachable
 }

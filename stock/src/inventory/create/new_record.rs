@@ -1,5 +1,7 @@
 //! A record to create, before and after validation.
 
+use std::borrow::Borrow;
+
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
 use crate::inventory::error::Error;
@@ -46,14 +48,14 @@ impl NewRecord {
     }
 
     /// Sets the variant of a record that is named by its SKU.
-    pub fn variant(mut self, variant_id: u64) -> Self {
-        self.variant_id = Some(variant_id);
+    pub fn variant(mut self, variant_id: impl Borrow<u64>) -> Self {
+        self.variant_id = Some(*variant_id.borrow());
         self
     }
 
     /// Sets the product.
-    pub fn product(mut self, product_id: u64) -> Self {
-        self.product_id = Some(product_id);
+    pub fn product(mut self, product_id: impl Borrow<u64>) -> Self {
+        self.product_id = Some(*product_id.borrow());
         self
     }
 
@@ -74,6 +76,12 @@ impl NewRecord {
 impl<N: Into<RecordName>> From<(N, u64)> for NewRecord {
     fn from((name, stock): (N, u64)) -> Self {
         Self::new(name, stock)
+    }
+}
+
+impl<N: Into<RecordName> + Clone> From<&(N, u64)> for NewRecord {
+    fn from(record: &(N, u64)) -> Self {
+        record.clone().into()
     }
 }
 

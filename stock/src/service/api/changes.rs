@@ -1,26 +1,23 @@
 //! The change feed, by long poll and as server-sent events.
 
-mod feed;
-
-use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::http::header::ACCEPT;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Json};
 use futures_util::{StreamExt as _, stream};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use self::feed::{Feed, FeedResponse};
 use super::input::{QueryParams, id};
 use super::response::ChangeList;
 use crate::domain::operation::Id;
+use crate::inventory::ChangePage;
 use crate::service::app::App;
 use crate::service::problem::Problem;
 use crate::store::feed::ChangeCursor;
@@ -29,10 +26,7 @@ use crate::store::feed::ChangeCursor;
 const MAX_LONG_POLL_WAIT: Duration = Duration::from_secs(60);
 
 pub(super) fn router() -> OpenApiRouter<App> {
-    let feed = Arc::new(Feed::default());
-    OpenApiRouter::new()
-        .routes(routes!(read_changes))
-        .route_layer(Extension(feed))
+    OpenApiRouter::new().routes(routes!(read_changes))
 }
 
 /// The parameters of the change feed.
@@ -68,39 +62,54 @@ pub(super) struct ChangesQuery {
 )]
 async fn read_changes(
     State(app): State<App>,
-    Extension(feed): Extension<Arc<Feed>>,
     headers: HeaderMap,
     QueryParams(query): QueryParams<ChangesQuery>,
 ) -> Result<Response, Problem> {
     let first = if let Some(cursor) = request_cursor(&headers, &query)? {
         let wait = Duration::from_secs(query.wait.map_or(0, Id::get)).min(MAX_LONG_POLL_WAIT);
-        feed.wait_for_changes_after(&app, cursor, wait).await?
+        wait_for_changes(&app, &cursor, wait).await?
     } else {
-        feed.empty_page_at_head(&app).await?
+        ChangePage {
+            items: Vec::new(),
+            next: app.run_read(app.inventory.latest_cursor()).await?,
+        }
     };
     if !prefers_event_stream(&headers) {
-        return Ok(Json(&first.list).into_response());
+        return Ok(Json(ChangeList::from(first)).into_response());
     }
-    let later = stream::unfold(
-        (app, feed, first.next.clone()),
-        async |(app, feed, cursor)| {
-            // End the stream on an error. The client then reconnects, and gets the error as a
-            // normal response.
-            let response = feed
-                .wait_for_changes_after(&app, cursor, MAX_LONG_POLL_WAIT)
-                .await
-                .ok()?;
-            let cursor = response.next.clone();
-            (!app.closing.is_cancelled()).then_some((response, (app, feed, cursor)))
-        },
-    );
-    let event = |response: Arc<FeedResponse>| {
-        let list = &response.list;
-        Event::default().id(&list.next_cursor).json_data(list)
+    let later = stream::unfold((app, first.next.clone()), async |(app, cursor)| {
+        // End the stream on an error. The client then reconnects, and gets the error as a normal
+        // response.
+        let page = wait_for_changes(&app, &cursor, MAX_LONG_POLL_WAIT)
+            .await
+            .ok()?;
+        let cursor = page.next.clone();
+        (!app.closing.is_cancelled()).then_some((page, (app, cursor)))
+    });
+    let event = |page| {
+        let list = ChangeList::from(page);
+        Event::default().id(&list.next_cursor).json_data(&list)
     };
     Ok(Sse::new(stream::iter([first]).chain(later).map(event))
         .keep_alive(KeepAlive::default())
         .into_response())
+}
+
+/// Returns the changes after `cursor`. Waits for one until `wait` has elapsed or the service shuts
+/// down. A waiting consumer takes no read permit, so that consumers cannot use them all up.
+async fn wait_for_changes(
+    app: &App,
+    cursor: &ChangeCursor,
+    wait: Duration,
+) -> Result<ChangePage, Problem> {
+    if !wait.is_zero() {
+        let page = app.inventory.changes(cursor, wait);
+        if let Some(page) = app.closing.run_until_cancelled(page).await {
+            return Ok(page?);
+        }
+    }
+    app.run_read(app.inventory.changes(cursor, Duration::ZERO))
+        .await
 }
 
 /// Extracts the request's cursor. `Last-Event-ID` takes precedence over `after`, because a
@@ -115,13 +124,8 @@ fn request_cursor(
         (None, Some(after)) => ("after", after.as_str()),
         (None, None) => return Ok(None),
     };
-    let cursor = ChangeCursor::parse(text).ok_or_else(|| {
-        let start: String = text.chars().take(40).collect();
-        Problem::invalid(format!(
-            "{name}: {start:?} is not a cursor; send the `next_cursor` from a response, unchanged"
-        ))
-    })?;
-    Ok(Some(cursor))
+    let invalid = |error| Problem::invalid(format!("{name}: {error}"));
+    text.parse().map(Some).map_err(invalid)
 }
 
 /// Whether `Accept` lists `text/event-stream` and prefers it to JSON. If both are listed with the

@@ -56,9 +56,8 @@ pub(super) async fn put_record(
     let stock = new.stock.to_stock()?;
     let inventory = app.inventory.clone();
     let put = async move {
-        inventory
-            .create_by_key(record.key(), product_id, stock)
-            .await
+        let creation = inventory.create_by_key(record.key(), product_id, stock);
+        inventory.with_timeout(creation).await
     };
     Ok(match app.run_write(permit, put).await? {
         Creation::Created(record) => (StatusCode::CREATED, Json(record.into())),

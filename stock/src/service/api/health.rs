@@ -15,7 +15,6 @@ use utoipa_axum::routes;
 use crate::domain::code::Code;
 use crate::service::app::App;
 use crate::service::problem::Problem;
-use crate::service::readiness::{Fault, FaultImpact, ReadinessReport};
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -80,45 +79,14 @@ async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
             Duration::from_secs(5),
         ));
     }
-    let ReadinessReport {
-        votes,
-        is_schema_newer,
-        faults,
-        ..
-    } = app.readiness.check().await;
-    let problem = |Fault {
-                       summary, effect, ..
-                   }: &Fault| match effect {
-        FaultImpact::Fatal | FaultImpact::Limited => summary.clone(),
-        FaultImpact::NoWrites => format!("writes are failing: {summary}"),
-        FaultImpact::NoLeases => format!("changes run without leases: {summary}"),
-    };
-    let mut problems: Vec<_> = faults.iter().map(problem).collect();
-    if faults
-        .iter()
-        .any(|fault| fault.effect == FaultImpact::Fatal)
-    {
-        let retry_after = faults
-            .iter()
-            .map(|fault| fault.retry_after)
-            .max()
-            .unwrap_or_default();
-        return Err(Problem::unavailable(
-            Code::NotReady,
-            problems.join("; "),
-            retry_after,
-        ));
-    }
-    if is_schema_newer {
-        problems
-            .push("a newer version has migrated the database; upgrade this instance".to_owned());
-    }
+    let readiness = app.inventory.readiness().await?;
+    let problems = readiness.problems;
     let status = if problems.is_empty() {
         "ready"
     } else {
         "degraded"
     };
-    let (voting, quorum) = votes.unzip();
+    let (voting, quorum) = readiness.votes.unzip();
     Ok(Json(Ready {
         status,
         database: "up",

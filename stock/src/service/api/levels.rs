@@ -8,8 +8,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::input::{MAX_SKUS_PER_QUERY, id, parse_id, parse_query_with_lists};
 use crate::domain::operation::Id;
-use crate::domain::sku::Sku;
-use crate::inventory::Error;
+use crate::inventory::RecordName;
 use crate::service::app::App;
 use crate::service::problem::Problem;
 use crate::service::record::Record;
@@ -91,12 +90,13 @@ pub(super) async fn read_levels(
     uri: Uri,
 ) -> Result<Json<LevelList>, Problem> {
     let query = LevelsQuery::from_uri(&uri)?;
-    let skus: Result<Vec<_>, _> = query.sku.iter().map(|sku| Sku::new(sku)).collect();
-    let skus = skus.map_err(Error::from)?;
     let warehouses = query.warehouses()?;
-    let records = app
-        .run_read(app.inventory.read_by_skus(&skus, &warehouses))
-        .await?;
+    let mut names = Vec::with_capacity(query.sku.len() * warehouses.len());
+    for warehouse_id in warehouses {
+        let name = |sku| RecordName::sku(sku).warehouse(warehouse_id.get());
+        names.extend(query.sku.iter().map(name));
+    }
+    let records = app.run_read(app.inventory.levels(names)).await?;
     for record in &records {
         app.room.requests.track_access(&record.item);
     }

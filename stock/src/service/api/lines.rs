@@ -2,7 +2,6 @@
 //! and adding the line's details to responses and errors.
 
 use std::collections::HashMap;
-use std::time::Duration;
 
 use super::numbers::{Number, optional_id};
 use crate::domain::operation::{Id, StockKey};
@@ -10,9 +9,6 @@ use crate::domain::sku::Sku;
 use crate::inventory::RecordName;
 use crate::service::app::App;
 use crate::service::problem::Problem;
-
-/// How long to wait for the SKUs to show in a response, once the request's outcome is known.
-const RESPONSE_SKU_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Converts each line, adding the line number to any error.
 pub(super) fn convert_lines<L, T>(
@@ -58,29 +54,10 @@ impl ResponseSkus {
         self.0.keys().copied().collect()
     }
 
-    /// Looks up the current SKUs of these variants. A failed lookup is ignored, because the
-    /// request's outcome is already decided.
+    /// Looks up the current SKUs of these variants.
     pub(super) async fn look_up(&mut self, app: &App, variant_ids: Vec<Id>) {
-        let found = app.inventory.skus_for_response(&variant_ids);
-        if let Ok(Ok(found)) = tokio::time::timeout(RESPONSE_SKU_LOOKUP_TIMEOUT, found).await {
-            self.0.extend(found);
-        }
-    }
-
-    /// Like [`add_failing_record_to`](Self::add_failing_record_to), but also looks up the SKU, in
-    /// case the request did not refer to the record by SKU.
-    pub(super) async fn describe_failing_record(
-        mut self,
-        app: &App,
-        problem: Problem,
-        keys: &[StockKey],
-    ) -> Problem {
-        let problem = self.add_failing_record_to(problem, keys);
-        let Some(variant_id) = problem.variant_id() else {
-            return problem;
-        };
-        self.look_up(app, vec![variant_id]).await;
-        problem.with_sku(self.0.get(&variant_id))
+        self.0
+            .extend(app.inventory.skus_for_response(&variant_ids).await);
     }
 
     pub(super) fn get(&self, key: StockKey) -> Option<&Sku> {

@@ -11,7 +11,7 @@ use utoipa::{PartialSchema, ToSchema};
 
 use crate::domain::code::Code;
 use crate::domain::operation::{Id, MAX_INTEGER, Quantity};
-use crate::domain::request::{MAX_EXPIRES_IN, OrderId};
+use crate::domain::request::MAX_EXPIRES_IN;
 use crate::service::problem::Problem;
 
 /// How many characters of an invalid number to quote in the error.
@@ -148,10 +148,6 @@ impl Visitor<'_> for NumberVisitor {
 pub(super) struct OrderIdInput(String);
 
 impl OrderIdInput {
-    pub(super) fn check(&self) -> Result<OrderId, Problem> {
-        Ok(OrderId::new(&self.0)?)
-    }
-
     pub(super) fn as_str(&self) -> &str {
         &self.0
     }

@@ -1,6 +1,8 @@
 //! The endpoints that apply a single operation or a basket, and that look up the response to an
 //! earlier request.
 
+use std::time::Duration;
+
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use axum::{Extension, Json};
@@ -18,11 +20,10 @@ use super::lines::{ResponseSkus, convert_lines, record_name};
 use super::numbers::{IdInput, Number, OrderIdInput};
 use super::response::{Changed, Records};
 use crate::domain::code::Code;
-use crate::domain::note::{Reason, Reference};
-use crate::domain::operation::{Operation as LoggedOperation, Quantity, StockKey};
-use crate::domain::request::{Change, ExpiresIn, MAX_CHANGES, OrderId, Request, RequestId};
+use crate::domain::operation::{Operation as LoggedOperation, StockKey};
+use crate::domain::request::{MAX_CHANGES, OrderId, Request, RequestId};
 use crate::domain::unit_of_work::Answer;
-use crate::inventory::{Error, RecordName};
+use crate::inventory::{BasketOperation, Error, Line, RecordName};
 use crate::service::app::App;
 use crate::service::problem::Problem;
 use crate::service::server::scope::check_basket_operations;
@@ -41,71 +42,31 @@ pub(super) fn router() -> OpenApiRouter<App> {
         .routes(routes!(read_request))
 }
 
-/// An operation that the API accepts. The log is limited to seven actions, so add a new operation
-/// as an entry in [`ALL_OPERATIONS`].
-#[derive(Debug, Clone, Copy)]
-struct Operation {
-    name: &'static str,
-    change: fn(StockKey, Quantity) -> Change,
-}
+/// Describes the operations that the API accepts.
+struct Operation;
 
-const ALL_OPERATIONS: [Operation; 8] = [
-    Operation::new("lock", |key, units| {
-        Change::new(key, LoggedOperation::Lock, units)
-    }),
-    Operation::new("unlock", |key, units| {
-        Change::new(key, LoggedOperation::Unlock, units)
-    }),
-    Operation::new("reserve", |key, units| {
-        Change::new(key, LoggedOperation::Reserve, units)
-    }),
-    Operation::new("release", |key, units| {
-        Change::new(key, LoggedOperation::Release, units)
-    }),
-    Operation::new("deduct", |key, units| {
-        Change::new(key, LoggedOperation::Deduct, units)
-    }),
-    Operation::new("add", |key, units| {
-        Change::new(key, LoggedOperation::Add, units)
-    }),
-    Operation::new("reset", |key, units| {
-        Change::new(key, LoggedOperation::Reset, units)
-    }),
-    Operation::new("remove", Change::remove),
-];
+/// The only operation that is not an action of the log.
+const REMOVE: &str = "remove";
 
-impl Operation {
-    const fn new(name: &'static str, change: fn(StockKey, Quantity) -> Change) -> Self {
-        Self { name, change }
+fn parse_operation(name: &str) -> Result<BasketOperation, Problem> {
+    if name == REMOVE {
+        return Ok(BasketOperation::Remove);
     }
-
-    fn parse(name: &str) -> Result<Self, Problem> {
-        let found = ALL_OPERATIONS
-            .into_iter()
-            .find(|operation| operation.name == name);
-        found.ok_or_else(|| {
-            let name: String = name.escape_debug().take(20).collect();
-            let known = "lock, unlock, reserve, release, deduct, add, remove or reset";
-            let detail = format!("unknown operation `{name}`; use {known}");
-            Problem::new(Code::InvalidOperation, detail)
-        })
-    }
-
-    fn to_change(self, key: StockKey, units: &Number) -> Result<Change, Problem> {
-        let quantity = match self.name {
-            "reset" => units.to_stock()?,
-            _ => units.quantity()?,
-        };
-        Ok((self.change)(key, quantity))
-    }
+    name.parse().map(BasketOperation::Logged).map_err(|_| {
+        let name: String = name.escape_debug().take(20).collect();
+        let known = "lock, unlock, reserve, release, deduct, add, remove or reset";
+        let detail = format!("unknown operation `{name}`; use {known}");
+        Problem::new(Code::InvalidOperation, detail)
+    })
 }
 
 impl PartialSchema for Operation {
     fn schema() -> RefOr<Schema> {
+        let logged = LoggedOperation::ALL.map(LoggedOperation::name);
         ObjectBuilder::new()
             .schema_type(Type::String)
             .description(Some("One of the eight operations on a stock record."))
-            .enum_values(Some(ALL_OPERATIONS.map(|operation| operation.name)))
+            .enum_values(Some(logged.into_iter().chain([REMOVE])))
             .examples(["lock"])
             .into()
     }
@@ -146,17 +107,36 @@ macro_rules! operation_body {
         }
 
         impl $name {
-            fn change(&self, key: StockKey, operation: &str) -> Result<Change, Problem> {
-                let mut change = Operation::parse(operation)?.to_change(key, &self.quantity)?;
-                let number = |number: &Option<Number>, name: &str| number.as_ref().map(|number| number.to_safe_integer(name)).transpose();
-                change.order_id = self.order_id.as_ref().map(OrderIdInput::check).transpose()?;
-                change.expires_in = self.expires_in.as_ref().map(Number::to_expiry_seconds).transpose()?.map(ExpiresIn::seconds).transpose()?;
-                change.version = number(&self.version, "version")?;
-                change.expected_stock = number(&self.expected_stock, "expected_stock")?;
-                change.keep = self.keep.as_ref().map(Number::to_units_to_keep).transpose()?;
-                change.reason = self.reason.as_deref().map(Reason::new).transpose()?;
-                change.reference = self.reference.as_deref().map(Reference::new).transpose()?;
-                Ok(change)
+            /// Converts the fields into an operation and its line.
+            fn to_line(&self, key: StockKey, operation: &str) -> Result<(BasketOperation, Line), Problem> {
+                let operation = parse_operation(operation)?;
+                let quantity = match operation {
+                    BasketOperation::Logged(LoggedOperation::Reset) => self.quantity.to_stock()?,
+                    _ => self.quantity.quantity()?,
+                };
+                let mut line = Line::new(key, quantity.get());
+                if let Some(order_id) = &self.order_id {
+                    line = line.order(order_id.as_str());
+                }
+                if let Some(seconds) = &self.expires_in {
+                    line = line.expires_in(Duration::from_secs(seconds.to_expiry_seconds()?));
+                }
+                if let Some(version) = &self.version {
+                    line = line.version(version.to_safe_integer("version")?);
+                }
+                if let Some(stock) = &self.expected_stock {
+                    line = line.expected(stock.to_safe_integer("expected_stock")?);
+                }
+                if let Some(keep) = &self.keep {
+                    line = line.keep(keep.to_units_to_keep()?.get());
+                }
+                if let Some(reason) = &self.reason {
+                    line = line.reason(reason);
+                }
+                if let Some(reference) = &self.reference {
+                    line = line.reference(reference);
+                }
+                Ok((operation, line))
             }
         }
     };
@@ -290,10 +270,17 @@ async fn change_record(
     Body(new, permit): Body<NewOperation>,
 ) -> Result<(HeaderMap, Json<Changed>), Problem> {
     let id = sent.request_id(new.request_id.as_deref())?;
-    let request = Request::with_id(id.clone(), vec![new.change(record.key(), &path.operation)?]);
+    let line = new.to_line(record.key(), &path.operation)?;
+    let request = build_basket(&app, &id, [line]).await;
+    let request = request.map_err(Error::without_line)?;
     let orders = order_ids_of(&request);
     let inventory = app.inventory.clone();
-    let work = async move { inventory.apply(request).await.map_err(Error::without_line) };
+    let work = async move {
+        inventory
+            .apply_basket(request)
+            .await
+            .map_err(Error::without_line)
+    };
     let answer = app.run_change_and_count_outcome(permit, id, work).await?;
     let (headers, records) = build_response(&app, answer, orders, &ResponseSkus::default()).await?;
     Ok((
@@ -324,17 +311,16 @@ async fn change_records(
     let id = sent.request_id(batch.request_id.as_deref())?;
     let names = convert_lines(batch.operations.iter(), Part::record_name)?;
     let keys = app.inventory.keys_of_request(&id, &names);
-    let keys = app.with_request_timeout(keys).await?;
+    let keys = app.inventory.with_timeout(keys).await?;
     let mut skus = ResponseSkus::new(names.iter().map(RecordName::named_sku), &keys);
     let lines = batch.operations.iter().zip(&keys);
-    let changes = convert_lines(lines, |(part, &key)| part.change(key, &part.operation));
-    let changes = changes.map_err(|problem| skus.add_failing_record_to(problem, &keys))?;
-    let request = Request::with_id(id.clone(), changes);
+    let lines = convert_lines(lines, |(part, &key)| part.to_line(key, &part.operation));
+    let lines = lines.map_err(|problem| skus.add_failing_record_to(problem, &keys))?;
+    let request = build_basket(&app, &id, lines).await?;
     let orders = order_ids_of(&request);
     let inventory = app.inventory.clone();
-    let work = async move { inventory.apply(request).await };
-    let answer = app.run_change_and_count_outcome(permit, id, work).await;
-    let answer = answer.map_err(|problem| skus.add_failing_record_to(problem, &keys))?;
+    let work = async move { inventory.apply_basket(request).await };
+    let answer = app.run_change_and_count_outcome(permit, id, work).await?;
     skus.look_up(&app, skus.variant_ids()).await;
     let (headers, records) = build_response(&app, answer, orders, &skus).await?;
     Ok((headers, Json(records)))
@@ -353,10 +339,22 @@ async fn read_request(
     State(app): State<App>,
     PathParams(id): PathParams<String>,
 ) -> Result<Json<Records>, Problem> {
-    let id = RequestId::new(&id)?;
     let answer = app.run_read(app.inventory.earlier_answer(&id)).await?;
     let unknown = || Problem::new(Code::NotFound, "no request with this id has been applied");
     Ok(Json(answer.ok_or_else(unknown)?.into()))
+}
+
+/// Builds the request of a basket. Its lines name their records by key, so no SKU is looked up.
+async fn build_basket(
+    app: &App,
+    id: &RequestId,
+    lines: impl IntoIterator<Item = (BasketOperation, Line)>,
+) -> Result<Request, Error> {
+    let mut basket = app.inventory.basket().request_id(id);
+    for (operation, line) in lines {
+        basket = basket.with_lines(operation, [line]);
+    }
+    basket.build_request().await
 }
 
 /// Returns, for each change, the order whose hold it affects.
@@ -388,7 +386,10 @@ pub(super) async fn build_response(
         let wanted = wanted
             .filter_map(|(record, order)| Some((record.id, order?)))
             .collect();
-        let present = app.run_read(Box::pin(app.inventory.current_holds(wanted)));
+        let present = app
+            .inventory
+            .with_timeout(app.inventory.current_holds(wanted));
+        let present = app.run_read(Box::pin(present));
         // The change is already committed, and only the read above can still fail. Report that
         // failure as an unknown outcome, which tells the client to retry. Any other error would
         // tell it that nothing has changed.

@@ -113,7 +113,7 @@ async fn lock_order(
 ) -> OrderHandlerResult {
     let call = body.build_call(&app.inventory.order(path.order_id))?;
     let call = body.with_options(call, &sent)?;
-    let request = app.with_request_timeout(call.build_request()).await;
+    let request = app.inventory.with_timeout(call.build_request()).await?;
     run_order_request(&app, permit, request, body.lines()).await
 }
 
@@ -138,7 +138,7 @@ macro_rules! order_handler {
             let call: for<'a> fn(&$body, &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> = $call;
             let call = call(&body, &app.inventory.order(path.order_id))?;
             let call = body.with_options(call, &sent)?;
-            let request = app.with_request_timeout(call.build_request()).await;
+            let request = app.inventory.with_timeout(call.build_request()).await?;
             run_order_request(&app, permit, request, body.lines()).await
         }
     };
@@ -212,27 +212,20 @@ order_handler! {
     {"request_id": "order-45-extend", "expires_in": 600}
 }
 
-/// Runs an order request built from `lines`, and adds the records' SKUs to the response or the
-/// error.
+/// Runs an order request built from `lines`, and adds the records' SKUs to the response.
 async fn run_order_request(
     app: &App,
     permit: WritePermit,
-    request: Result<OrderRequest, Problem>,
+    request: OrderRequest,
     lines: Lines<'_>,
 ) -> OrderHandlerResult {
-    let request = request.map_err(|problem| lines.add_failing_sku_to(problem))?;
     let keys = request.first_key_of_each_line();
     let mut skus = ResponseSkus::new(lines.skus(), &keys);
     let id = request.request_id.clone();
     let orders = std::iter::repeat(Some(request.order_id.clone()));
     let inventory = app.inventory.clone();
     let work = async move { inventory.apply_order(request).await };
-    let mut answer = match app.run_change_and_count_outcome(permit, id, work).await {
-        Ok(answer) => answer,
-        Err(problem) => {
-            return Err(skus.describe_failing_record(app, problem, &keys).await);
-        }
-    };
+    let mut answer = app.run_change_and_count_outcome(permit, id, work).await?;
     let lost_lines = std::mem::take(&mut answer.expired);
     let shown = answer.records.iter().map(|record| record.key);
     let shown = shown.chain(lost_lines.iter().map(|line| line.key));

@@ -9,7 +9,7 @@ use crate::domain::hold::Hold;
 use crate::domain::log::LoggedEntry;
 use crate::domain::record::StockRecord;
 use crate::domain::sku::{Sku, WithSku};
-use crate::inventory::EarlierAnswer;
+use crate::inventory::{ChangePage, EarlierAnswer};
 use crate::service::record::{Levels, Record};
 use crate::store::Page;
 
@@ -161,6 +161,15 @@ pub(super) struct ChangeList {
     /// Pass this as `after` in the next request.
     #[schema(example = "1200,1187-1190")]
     pub(super) next_cursor: String,
+}
+
+impl From<ChangePage> for ChangeList {
+    fn from(page: ChangePage) -> Self {
+        Self {
+            items: page.items.into_iter().map(Into::into).collect(),
+            next_cursor: page.next.to_string(),
+        }
+    }
 }
 
 /// The units of a record that are locked or reserved for an order.

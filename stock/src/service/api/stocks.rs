@@ -47,7 +47,9 @@ async fn read_record(
     State(app): State<App>,
     PathParams(record): PathParams<RecordPath>,
 ) -> Result<Response, Problem> {
-    let read = app.run_read(app.inventory.read(record.key())).await?;
+    let read = app
+        .run_read(app.inventory.read(record.key().into()))
+        .await?;
     app.room.requests.track_access(&read.record);
     let level = HeaderValue::from_static(read.level.name());
     Ok((

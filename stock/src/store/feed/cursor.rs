@@ -1,4 +1,8 @@
-//! A set of log numbers, and its string form.
+//! A set of log numbers: everything up to the newest one, except for some gaps. Its string form is
+//! the newest number followed by the gaps, such as `1200,1187-1190`.
+//!
+//! A consumer's cursor has the numbers that it has received, and those that will never have an
+//! entry.
 
 use std::fmt;
 use std::ops::Range;
@@ -9,13 +13,12 @@ use crate::domain::operation::MAX_INTEGER;
 /// that many.
 const MAX_PARSED_GAPS: usize = 2_000;
 
-/// A set of log numbers: everything up to the newest one, except for some gaps. Its string form is
-/// the newest number followed by the gaps, such as `1200,1187-1190`.
+/// A position in the change feed. The default is its start, before the first change.
 ///
-/// A consumer's cursor has the numbers that it has received, and those that will never have an
-/// entry.
+/// Store a cursor with `to_string`, and read it back with `parse`. The text is opaque, can have a
+/// few thousand characters, and is the same as the HTTP service's `next_cursor`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct ChangeCursor {
+pub struct ChangeCursor {
     /// The ranges are sorted and non-empty, with a gap between any two. Numbers start at 1.
     ranges: Vec<Range<u64>>,
 }

@@ -220,14 +220,6 @@ impl<'a> Lines<'a> {
         self.0.iter().map(|line| line.sku.as_deref())
     }
 
-    /// Adds the failing line's SKU to an error.
-    pub(super) fn add_failing_sku_to(self, problem: Problem) -> Problem {
-        match problem.line().and_then(|line| self.0.get(line - 1)) {
-            Some(line) => line.add_sku_to(problem),
-            None => problem,
-        }
-    }
-
     /// Validates and converts the lines. `keep` is the default for lines that do not set their own.
     fn validate(self, keep: Option<Quantity>) -> Result<Vec<Line>, Problem> {
         convert_lines(self.0, |line| line.to_validated_line(keep))

@@ -22,9 +22,6 @@ const SLOW_CHANGE_THRESHOLD: Duration = Duration::from_secs(2);
 /// reason.
 const MIN_WARNING_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a warning waits for the SKU of its record.
-const SKU_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
-
 #[derive(Debug)]
 pub(super) struct SlowRequestLog {
     inventory: Inventory,
@@ -117,12 +114,8 @@ async fn log_slow_request(
 }
 
 async fn look_up_sku(inventory: &Inventory, variant_id: Id) -> Option<Sku> {
-    let found = tokio::time::timeout(
-        SKU_LOOKUP_TIMEOUT,
-        inventory.skus_for_response(&[variant_id]),
-    )
-    .await;
-    found.ok()?.ok()?.remove(&variant_id)
+    let mut found = inventory.skus_for_response(&[variant_id]).await;
+    found.remove(&variant_id)
 }
 
 fn order_of(request: &Request) -> Option<&OrderId> {

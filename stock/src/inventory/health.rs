@@ -6,15 +6,16 @@
 //! servers' error messages.
 
 use std::fmt::Display;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
+use super::Inventory;
+use super::error::{Error, ErrorKind};
 use crate::domain::code::Code;
 use crate::error_chain::chain;
-use crate::instance::{Instance, LockSource};
+use crate::instance::Instance;
 use crate::repository::RepositoryError;
 use crate::settings::RepositoryKind;
 use crate::store::error::SQLITE_ACCESS_ADVICE;
@@ -31,37 +32,41 @@ const REPORT_CACHE_TTL: Duration = Duration::from_millis(250);
 /// The key that is briefly locked to check that the lock nodes grant locks.
 const TRIAL_LOCK_KEY: &str = "lock:product_stock:readiness";
 
-/// Runs the readiness checks, and caches the latest report.
+/// The latest report, and when it was made.
+#[derive(Debug, Default)]
+pub(super) struct HealthCache(Mutex<Option<(Instant, ReadinessReport)>>);
+
+/// The state of an inventory that can serve requests.
 #[derive(Debug)]
-pub(super) struct Readiness {
-    instance: Arc<Instance>,
-    last: Mutex<Option<(Instant, ReadinessReport)>>,
+pub(crate) struct Readiness {
+    /// How many lock nodes vote, and how many are needed.
+    pub(crate) votes: Option<(usize, usize)>,
+    pub(crate) problems: Vec<String>,
 }
 
 /// The results of checking the instance's dependencies.
 #[derive(Debug, Clone)]
-pub(super) struct ReadinessReport {
-    /// How many lock nodes vote, and how many are needed.
-    pub(super) votes: Option<(usize, usize)>,
+struct ReadinessReport {
+    votes: Option<(usize, usize)>,
     /// Whether a newer version has migrated the database.
-    pub(super) is_schema_newer: bool,
-    pub(super) faults: Vec<Fault>,
+    is_schema_newer: bool,
+    faults: Vec<Fault>,
 }
 
 /// A problem with one of the instance's dependencies.
 #[derive(Debug, Clone)]
-pub(super) struct Fault {
+struct Fault {
     /// Names the dependency and its state. Safe to include in the response.
-    pub(super) summary: String,
+    summary: String,
     /// The full cause, for the log.
     cause: String,
-    pub(super) retry_after: Duration,
-    pub(super) effect: FaultImpact,
+    retry_after: Duration,
+    effect: FaultImpact,
 }
 
 /// What a fault means for clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FaultImpact {
+enum FaultImpact {
     /// Requests should go to other instances.
     Fatal,
     NoWrites,
@@ -71,17 +76,62 @@ pub(super) enum FaultImpact {
     Limited,
 }
 
-impl Readiness {
-    pub(super) fn new(instance: Arc<Instance>) -> Self {
-        Self {
-            instance,
-            last: Mutex::default(),
-        }
+impl Inventory {
+    /// Checks the database, and any lock nodes, within a second. Use it for your readiness probe.
+    ///
+    /// Returns the problems despite which the inventory works, such as lock nodes without a quorum,
+    /// or a database that serves only reads. They name no addresses.
+    ///
+    /// # Errors
+    ///
+    /// Fails with `not_ready` if the inventory cannot serve requests.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// let problems = inventory.health().await?;
+    /// assert!(problems.is_empty());
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn health(&self) -> Result<Vec<String>, Error> {
+        Ok(self.readiness().await?.problems)
     }
 
-    /// Returns the instance's current readiness. Concurrent requests share one check.
-    pub(super) async fn check(&self) -> ReadinessReport {
-        let mut last = self.last.lock().await;
+    /// Like [`health`](Self::health), and also returns the votes of the lock nodes.
+    pub(crate) async fn readiness(&self) -> Result<Readiness, Error> {
+        if self.instance.is_closed() {
+            return Err(ErrorKind::Closed.into());
+        }
+        let report = self.recent_report().await;
+        let faults = report.faults.iter();
+        let mut problems: Vec<_> = faults.clone().map(Fault::problem).collect();
+        if faults
+            .clone()
+            .any(|fault| fault.effect == FaultImpact::Fatal)
+        {
+            let retry_after = faults.map(|fault| fault.retry_after).max();
+            return Err(Error::from(ErrorKind::NotReady {
+                problems: problems.join("; "),
+                retry_after: retry_after.unwrap_or_default(),
+            }));
+        }
+        if report.is_schema_newer {
+            let problem = "a newer version has migrated the database; upgrade this instance";
+            problems.push(problem.to_owned());
+        }
+        let votes = report.votes;
+        Ok(Readiness { votes, problems })
+    }
+
+    /// Checks the dependencies, unless that was just done. Concurrent calls share one check.
+    async fn recent_report(&self) -> ReadinessReport {
+        let mut last = self.caches.health.0.lock().await;
         if let Some((at, report)) = &*last
             && at.elapsed() < REPORT_CACHE_TTL
         {
@@ -235,12 +285,10 @@ async fn check_dependency(
 /// Returns the number of voting lock nodes and the quorum, plus a fault if too few vote. Returns
 /// `None` if this instance needs no locks.
 async fn check_lock_nodes_if_used(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
-    if instance.kind() == RepositoryKind::RowLock
-        || matches!(instance.config().locks, LockSource::None)
-    {
+    if instance.kind() == RepositoryKind::RowLock {
         return None;
     }
-    let redlock = &instance.locks().redlock;
+    let redlock = instance.redlock()?;
     let quorum = redlock.votes().quorum();
     let Some(votes) = redlock.try_votes(TRIAL_LOCK_KEY, CHECK_TIMEOUT).await else {
         let summary = "too few lock nodes voted in time".to_owned();
@@ -266,6 +314,16 @@ async fn check_lock_nodes_if_used(instance: &Instance) -> Option<((usize, usize)
 }
 
 impl Fault {
+    /// Describes the fault and what it means for clients.
+    fn problem(&self) -> String {
+        let summary = &self.summary;
+        match self.effect {
+            FaultImpact::Fatal | FaultImpact::Limited => summary.clone(),
+            FaultImpact::NoWrites => format!("writes are failing: {summary}"),
+            FaultImpact::NoLeases => format!("changes run without leases: {summary}"),
+        }
+    }
+
     fn from_error(part: &str, address: &dyn Display, error: &RepositoryError) -> Self {
         let code = error.code();
         let leaves_reads_working = [Code::StoreReadOnly, Code::StoreFull].contains(&code);

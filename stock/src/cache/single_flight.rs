@@ -1,17 +1,17 @@
 //! Lets concurrent callers that miss the same record share one database read.
 
+use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
 
-use moka::sync::Cache;
+use quick_cache::sync::Cache;
 use tokio::sync::OnceCell;
 
 use crate::domain::operation::StockKey;
 use crate::repository::Read;
 use crate::repository::error::RepositoryError;
 
-/// How long callers may join a read. After that, abandoned reads are forgotten.
-const IN_FLIGHT_READ_TTL: Duration = Duration::from_secs(10);
+/// How many reads can be joined at a time. The limit also removes abandoned reads in the end.
+const MAX_SHARED_READS: usize = 10_000;
 
 /// The reads that are under way, by record.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub(super) struct SingleFlight(Cache<StockKey, Arc<OnceCell<Result<Read, Reposit
 
 impl Default for SingleFlight {
     fn default() -> Self {
-        Self(Cache::builder().time_to_live(IN_FLIGHT_READ_TTL).build())
+        Self(Cache::new(MAX_SHARED_READS))
     }
 }
 
@@ -37,20 +37,14 @@ impl SingleFlight {
             self.stop_sharing(key);
             read
         };
-        self.0
-            .get_with(key, Arc::default)
-            .get_or_init(|| read)
-            .await
-            .clone()
+        let new = || Ok::<_, Infallible>(Arc::default());
+        let Ok(shared) = self.0.get_or_insert_with(&key, new);
+        shared.get_or_init(|| read).await.clone()
     }
 
     /// Stops sharing the read in flight for this record, so that later callers start a new one.
     pub(super) fn stop_sharing(&self, key: StockKey) {
-        // Check for the key before removing it. Every change calls this method, and a lookup is
-        // cheaper than a needless removal.
-        if self.0.contains_key(&key) {
-            self.0.invalidate(&key);
-        }
+        self.0.remove(&key);
     }
 }
 

@@ -104,7 +104,7 @@ impl Resident {
         // Redis must accept no order while the database takes a record back.
         let epochs = self.redis.mark_for_release(&keys).await?;
         for key in &keys {
-            self.residences.epochs.invalidate(key);
+            self.residences.forget_epoch(*key);
         }
         let in_redis = |row: &StockRow| epochs.get(&row.record.key).copied();
         // Wait until the orders in Redis are written to the database. An epoch identifies one load

@@ -177,7 +177,7 @@ impl Resident {
             TakeResult::NeedsLoad => {
                 shares
                     .iter()
-                    .for_each(|share| self.residences.epochs.invalidate(&share.key));
+                    .for_each(|share| self.residences.forget_epoch(share.key));
                 Err(residence_changed_error().into())
             }
             TakeResult::StreamFull => Err(RepositoryError::Overloaded.into()),

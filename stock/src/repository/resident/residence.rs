@@ -5,10 +5,13 @@
 //! released, all its orders are written to the database. Loading and releasing both raise the row's
 //! fencing token, so that a transaction that read the row earlier cannot overwrite it.
 
+use std::collections::HashMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use moka::sync::Cache;
+use parking_lot::RwLock;
+use quick_cache::sync::Cache;
 use tokio::sync::Mutex;
 
 use super::Resident;
@@ -27,40 +30,57 @@ pub(super) const WRITE_BACK_TIMEOUT: Duration = Duration::from_secs(5);
 /// A record that has too few units is reread from the database at most this often.
 const MIN_SHORTAGE_REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
+/// For how many records the latest load and the latest refresh are remembered. Forgetting one only
+/// repeats work.
+const MAX_REMEMBERED_RECORDS: usize = 10_000;
+
 /// What this instance knows of resident records.
 #[derive(Debug)]
 pub(super) struct ResidenceCache {
     /// For each record, the epoch on which the database and Redis last agreed.
-    pub(super) epochs: Cache<StockKey, u64>,
+    epochs: RwLock<HashMap<StockKey, u64>>,
     /// A mutex for each record, so that concurrent callers share one load.
     loads: Cache<StockKey, Arc<Mutex<()>>>,
-    /// The records that were just reread from the database because they had too few units.
-    refreshed: Cache<StockKey, ()>,
+    /// When each record was last reread from the database because it had too few units.
+    refreshed: parking_lot::Mutex<quick_cache::unsync::Cache<StockKey, Instant>>,
 }
 
 impl ResidenceCache {
     pub(super) fn new() -> Self {
         Self {
-            epochs: Cache::new(u64::MAX),
-            loads: Cache::builder()
-                .time_to_idle(2 * WRITE_BACK_TIMEOUT)
-                .build(),
-            refreshed: Cache::builder()
-                .time_to_live(MIN_SHORTAGE_REFRESH_INTERVAL)
-                .build(),
+            epochs: RwLock::default(),
+            loads: Cache::new(MAX_REMEMBERED_RECORDS),
+            refreshed: quick_cache::unsync::Cache::new(MAX_REMEMBERED_RECORDS).into(),
         }
+    }
+
+    fn epoch(&self, key: StockKey) -> Option<u64> {
+        self.epochs.read().get(&key).copied()
+    }
+
+    pub(super) fn forget_epoch(&self, key: StockKey) {
+        self.epochs.write().remove(&key);
     }
 
     /// Whether the record had too few units for an order a moment ago.
     pub(super) fn recently_lacked_units(&self, key: StockKey) -> bool {
-        self.refreshed.contains_key(&key)
+        self.refreshed.lock().get(&key).is_some_and(is_recent)
     }
 
     /// Returns whether a record with too few units may be reread from the database now. If so,
     /// holds off further refreshes for `MIN_SHORTAGE_REFRESH_INTERVAL`.
     pub(super) fn try_start_refresh(&self, key: StockKey) -> bool {
-        self.refreshed.entry(key).or_insert(()).is_fresh()
+        let mut refreshed = self.refreshed.lock();
+        let is_due = !refreshed.get(&key).is_some_and(is_recent);
+        if is_due {
+            refreshed.insert(key, Instant::now());
+        }
+        is_due
     }
+}
+
+fn is_recent(refresh: &Instant) -> bool {
+    refresh.elapsed() < MIN_SHORTAGE_REFRESH_INTERVAL
 }
 
 impl Resident {
@@ -72,7 +92,7 @@ impl Resident {
     ) -> Result<StockRecord, RepositoryError> {
         let until = Instant::now() + self.retry_timeout;
         while Instant::now() < until {
-            if !self.residences.epochs.contains_key(&key) {
+            if self.residences.epoch(key).is_none() {
                 let row = self.read_database_row(key).await?;
                 if row.resident_epoch.is_none() {
                     return Ok(row.record);
@@ -90,7 +110,7 @@ impl Resident {
             if let Some(record) = seen.with_pending_locked().filter(|_| is_usable) {
                 return Ok(record);
             }
-            self.residences.epochs.invalidate(&key);
+            self.residences.forget_epoch(key);
         }
         Err(RepositoryError::Overloaded)
     }
@@ -108,13 +128,14 @@ impl Resident {
     /// Returns the record's epoch, on which the database and Redis agree. Loads the record into
     /// Redis first if necessary.
     pub(super) async fn ensure_resident(&self, key: StockKey) -> Result<u64, RepositoryError> {
-        if let Some(epoch) = self.residences.epochs.get(&key) {
+        if let Some(epoch) = self.residences.epoch(key) {
             return Ok(epoch);
         }
-        let load = self.residences.loads.get_with(key, Arc::default);
+        let new = || Ok::<_, Infallible>(Arc::default());
+        let Ok(load) = self.residences.loads.get_or_insert_with(&key, new);
         let _loading = load.lock().await;
         loop {
-            if let Some(epoch) = self.residences.epochs.get(&key) {
+            if let Some(epoch) = self.residences.epoch(key) {
                 return Ok(epoch);
             }
             // NOTE: read the database row before Redis. An instance that loads the record writes a
@@ -137,7 +158,7 @@ impl Resident {
                     .await
                     .inspect(|_| warn_if_redis_lost_record(&row, seen.epoch))?,
             };
-            self.residences.epochs.insert(key, epoch);
+            self.residences.epochs.write().insert(key, epoch);
         }
     }
 

@@ -26,30 +26,48 @@
 //! # }
 //! ```
 //!
-//! A stock record has the units of a variant in a warehouse: available, locked for an order, or
-//! reserved for a paid one. Operations move units between these [`domain::levels`]. Each request is
-//! all or nothing, and each change has a log entry in the same transaction.
+//! # The stock and its terms
 //!
-//! [`Inventory`] is the only entry that most programs need:
+//! A *record* has the units of one item, or *variant*, in one warehouse. You name it by the
+//! variant's *SKU*, or by a [`RecordName`] if it is not in warehouse 0. Each unit is *available*,
+//! *locked* for an unpaid order, or *reserved* for a paid one. The units that one order has in a
+//! record are its *hold*.
 //!
-//! | to | use | it returns |
-//! |---|---|---|
-//! | open it, and choose locks and cache | [`Inventory::builder`] | [`Inventory`] |
-//! | create records | [`Inventory::create`], [`Inventory::create_all`] | [`StockRecord`](domain::record::StockRecord) |
-//! | read a record, by SKU or by [`RecordName`] | [`Inventory::get`] | [`StockRecord`](domain::record::StockRecord) |
-//! | lock, pay, cancel or ship an order | [`Inventory::order`] | [`Order`](inventory::Order), whose calls give an [`Answer`](domain::unit_of_work::Answer) |
-//! | book deliveries and losses | [`Inventory::add`], [`Inventory::remove`] | [`Adjustment`](inventory::Adjustment) |
-//! | apply any operations together | [`Inventory::apply`] | [`Answer`](domain::unit_of_work::Answer) |
-//! | list records, changes and holds | [`Inventory::list`], [`Inventory::log`], [`Inventory::open_holds`] | [`Page`](store::Page) |
-//! | tell a sold-out item from an outage | [`Error::code`] | [`Code`](domain::code::Code) |
+//! A change is a [`Call`], which is sent when you await it. It is all or nothing, and is written to
+//! the *log* in the same transaction. Give it a *request id*, and it is applied only once, however
+//! often you retry it.
 //!
-//! The database keeps the stock correct: every transaction locks the row, and updates it only if
-//! its version is unchanged. So a failed lock node costs a retry, and never a unit.
+//! The database keeps the stock correct, so any number of programs can share it, also with
+//! `stock serve`. They need no Redis.
 //!
-//! [`inventory`] has the calls, and [`domain`] their plain data.
+//! # Start here
+//!
+//! Everything is a method of [`Inventory`], and every type is in the root of this crate.
+//!
+//! | to | call |
+//! |---|---|
+//! | open the database, and set a timeout, a cache or locks | [`builder`](Inventory::builder) |
+//! | create items | [`create`](Inventory::create), [`create_all`](Inventory::create_all) |
+//! | show what is available | [`get`](Inventory::get), or [`levels`](Inventory::levels) for many items |
+//! | set a cart | [`order`](Inventory::order), then [`lock`](Order::lock) |
+//! | pay, ship, cancel or take back an order | [`reserve`](Order::reserve), [`deduct`](Order::deduct), [`cancel`](Order::cancel), [`return_lines`](Order::return_lines) |
+//! | see what became of an order | [`status`](Order::status) |
+//! | book received goods, a loss or a count | [`add`](Inventory::add), [`remove`](Inventory::remove), [`count`](Inventory::count) |
+//! | book a delivery or a transfer of several lines | [`basket`](Inventory::basket) |
+//! | keep another system up to date | [`latest_cursor`](Inventory::latest_cursor), [`changes`](Inventory::changes) |
+//! | list records, their changes or their holds | [`list`](Inventory::list), [`log`](Inventory::log), [`open_holds`](Inventory::open_holds) |
+//! | tell a sold-out item from an outage | [`Error::code`], [`Error::sku`], [`Error::is_retryable`] |
+//! | answer a readiness probe, and shut down | [`health`](Inventory::health), [`close`](Inventory::close) |
+//!
+//! # Crate features
 //!
 //! The default feature `service` has the HTTP service and the program `stock`. A program that needs
 //! only [`Inventory`] builds faster with `default-features = false`.
+//!
+//! # Pages in the repository
+//!
+//! In the crate's `docs` folder, `library.md` covers retries, the change feed and testing, and
+//! `orders.md` explains late and duplicate payments.
 
 #![cfg_attr(
     not(feature = "service"),
@@ -127,3 +145,8 @@ pub use self::{
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
+
+/// Runs the examples of the library's page.
+#[cfg(doctest)]
+#[doc = include_str!("../docs/library.md")]
+struct LibraryPage;

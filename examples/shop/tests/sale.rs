@@ -8,6 +8,6 @@ fn the_shop_example_accepts_ten_of_twenty_orders_and_prints_the_stock_left() {
     assert!(output.status.success(), "{output:?}");
     assert_eq!(
         String::from_utf8_lossy(&output.stdout),
-        "10 of 20 orders were placed\nTEE-M: 1 left\nMUG: 41 left\n"
+        "10 of 20 orders were placed\n40 of 41 mugs were found\nMUG: 40 left\nTEE-M: 1 left\n"
     );
 }

@@ -34,6 +34,8 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("stock/docs/deploying.md", "nginx", "nginx.rs"),
     ("stock/docs/deploying.md", "sql", "this file"),
     ("stock/docs/files.md", "sql", "undone_import.rs"),
+    ("stock/docs/library.md", "rust", "doc tests"),
+    ("stock/docs/library.md", "rust,no_run", "doc tests"),
     (PAIR_MANUAL, "ini", "checks/clusters.rs"),
     (PAIR_MANUAL, "sh", "checks/clusters/rebuild.rs"),
     (PAIR_MANUAL, "sql", "checks/clusters.rs"),

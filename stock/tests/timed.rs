@@ -7,6 +7,7 @@ mod control_room;
 mod failed_writer;
 mod failover;
 mod forwarding;
+mod killed_program;
 mod repository;
 mod resident;
 mod service;

@@ -1,4 +1,5 @@
 //! The change feed on a database server.
 
 mod consumers;
+mod library;
 mod server_settings;

@@ -1,4 +1,6 @@
-//! The front door with Redis, and what its lists cost a database server.
+//! The front door with Redis and during outages, and what its lists cost a database server.
+
+use std::time::Duration;
 
 use stock::internals::cache;
 use stock::internals::instance::instance_of;
@@ -6,10 +8,10 @@ use stock::inventory::RepositoryKind;
 use stock::redis_address::RedisAddress;
 use stock::store::PageSize;
 use stock::{Inventory, NewRecord, RecordName, Selection};
-use testkit::{PATIENCE, RedisServer, eventually};
+use testkit::{Mode, PATIENCE, Port, RedisServer, eventually};
 
 use crate::checks::inventory::{a_refusal_names_its_line, the_largest_ids_stay_exact};
-use crate::support::backends::{Backend, sim_locks};
+use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::cache::settings;
 use crate::support::inventory::open;
 
@@ -161,4 +163,60 @@ async fn a_sku_retired_by_a_concurrent_rename_is_not_given_to_another_variant() 
         renamed.unwrap_err().code(),
         stock::code::Code::AlreadyExists
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn while_the_database_hangs_calls_time_out_and_a_retried_change_counts_once() {
+    let backend = Backend::mariadb().await;
+    let (proxy, url) = backend.proxy().await;
+    let builder = Inventory::builder(&url).timeout(Duration::from_secs(2));
+    let inventory = builder.open().await.unwrap();
+    let key = inventory.create("TEE", 5).await.unwrap().key;
+    eventually(async || {
+        inventory
+            .health()
+            .await
+            .is_ok_and(|problems| problems.is_empty())
+    })
+    .await;
+
+    proxy.set(Mode::BlackHole);
+    let (change, unsent, read) = tokio::join!(
+        inventory.add(key, 1).into_future(),
+        inventory.add("NOT-CACHED", 1).into_future(),
+        inventory.order_holds("1", None, None, PageSize::default()),
+    );
+    let change = change.unwrap_err();
+    for (error, code) in [
+        (change.clone(), "outcome_unknown"),
+        (unsent.unwrap_err(), "timeout"),
+        (read.unwrap_err(), "timeout"),
+        (inventory.health().await.unwrap_err(), "not_ready"),
+    ] {
+        assert_eq!(error.code(), code, "{error}");
+        assert!(error.is_retryable() && error.retry_after().is_some());
+    }
+
+    proxy.set(Mode::Forward);
+    let id = change.request_id().unwrap();
+    eventually(async || inventory.add(key, 1).request_id(id).await.is_ok()).await;
+    assert_eq!(open(&backend).await.get(key).await.unwrap().stock(), 6);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn opening_is_retryable_while_the_database_is_down() {
+    let port = Port::draw().unwrap();
+    let url = format!("mysql://shop@{}/shop", port.addr());
+    let error = Inventory::builder(&url).open().await.unwrap_err();
+    assert!(error.is_retryable(), "{error:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_inventory_without_a_quorum_is_healthy_enough_and_names_the_problem() {
+    let (backend, nodes) = (Backend::sqlite().await, sim_nodes());
+    let builder = Inventory::builder(&backend.url).locks(locks_on(&nodes));
+    let inventory = builder.open().await.unwrap();
+    nodes.iter().for_each(redlock::SimNode::stop);
+    let names_leases = |problems: Vec<String>| problems.concat().contains("without leases");
+    eventually(async || inventory.health().await.is_ok_and(names_leases)).await;
 }

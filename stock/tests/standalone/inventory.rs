@@ -1,12 +1,16 @@
 //! Opening and closing an inventory.
 
+mod calls;
+mod manual;
+mod rejections;
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::Inventory;
 use stock::domain::request::Request;
 use stock::internals::instance::instance_of;
 use stock::inventory::RepositoryKind;
+use stock::{Inventory, PageSize, Selection};
 use testkit::eventually;
 
 use crate::support::backends::{Backend, sim_locks};
@@ -28,6 +32,12 @@ async fn an_invalid_inventory_setting_is_rejected_with_its_builder_name() {
                 .repository(RepositoryKind::Resident),
             "`cache`",
         ),
+        (
+            Inventory::builder("sqlite:unused.db").repository(RepositoryKind::Resident),
+            "`locks`",
+        ),
+        (server().timeout(Duration::ZERO), "`timeout` is 0ns"),
+        (server().timeout(Duration::MAX), "`timeout` is"),
         (server().connections(1), "`connections` is 1"),
         (
             server().retention(Duration::from_secs(5)),
@@ -52,6 +62,7 @@ async fn opening_a_database_without_tables_fails_if_migration_is_off() {
         .await
         .unwrap_err();
     assert_eq!(error.code(), "not_ready");
+    assert!(!error.is_retryable());
     let said = format!("{:#}", anyhow::Error::from(error));
     assert!(
         said.contains("shop.db") && said.contains("migrate"),
@@ -94,5 +105,39 @@ async fn a_reused_request_id_is_a_conflict_even_with_an_unknown_sku() {
         assert_eq!(removed.unwrap_err().code(), code);
         let locked = inventory.order("1").lock([("X", 1)]).request_id(id).await;
         assert_eq!(locked.unwrap_err().code(), code);
+    }
+}
+
+#[tokio::test]
+async fn every_call_to_a_closed_inventory_says_so_and_is_not_retryable() {
+    let backend = Backend::sqlite().await;
+    let inventory = open(&backend).await;
+    inventory.create("TEE", 5).await.unwrap();
+    let cursor = inventory.latest_cursor().await.unwrap();
+    let follower = inventory.changes(&cursor, Duration::MAX);
+    let (waiting, is_closed) = tokio::join!(follower, inventory.close());
+    assert!(is_closed);
+
+    let size = PageSize::default();
+    for error in [
+        waiting.err(),
+        inventory.get("TEE").await.err(),
+        inventory.levels(["TEE"]).await.err(),
+        inventory.create("MUG", 1).await.err(),
+        inventory.add("TEE", 1).await.err(),
+        inventory.order("1").lock([("TEE", 1)]).await.err(),
+        inventory.order("1").status().await.err(),
+        inventory.list(&Selection::all(), None, size).await.err(),
+        inventory.log("TEE", None, size).await.err(),
+        inventory.order_holds("1", None, None, size).await.err(),
+        inventory.earlier_answer("1").await.err(),
+        inventory.rename_sku("TEE", "SHIRT").await.err(),
+        inventory.latest_cursor().await.err(),
+        inventory.health().await.err(),
+    ] {
+        let error = error.unwrap();
+        assert_eq!(error.to_string(), "the inventory is closed");
+        assert_eq!(error.code(), "not_ready");
+        assert_eq!((error.is_retryable(), error.retry_after()), (false, None));
     }
 }

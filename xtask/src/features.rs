@@ -92,12 +92,15 @@ mod tests {
     use super::*;
 
     /// Crates that only the feature `service` of `stock` may need.
-    const ONLY_FOR_THE_SERVICE: [&str; 7] = [
+    const ONLY_FOR_THE_SERVICE: [&str; 10] = [
         "axum",
+        "clap",
         "csv",
         "h2",
         "hyper",
+        "metrics-exporter-prometheus",
         "mimalloc",
+        "moka",
         "utoipa",
         "utoipa-swagger-ui",
     ];
@@ -124,5 +127,23 @@ mod tests {
         };
         let unwanted: Vec<_> = ONLY_FOR_THE_SERVICE.into_iter().filter(is_built).collect();
         assert_eq!(unwanted, [""; 0]);
+
+        let mut redlock = cargo(&["tree", "-p", "shop", "--invert=redlock", "--depth=0"]);
+        let features = crate::command::output(redlock.arg("--format={f}")).unwrap();
+        assert!(
+            features.contains("redis") && !features.contains("sim"),
+            "{features}"
+        );
+    }
+
+    /// A program's lock file may have any newer version.
+    #[test]
+    fn stock_pins_no_crate_but_redlock() {
+        let stock = crate::command::package("stock").unwrap();
+        for dependency in stock["dependencies"].as_array().unwrap() {
+            let is_open = dependency["req"].as_str().unwrap().starts_with('^');
+            let is_ours = dependency["path"].is_string();
+            assert!(is_open || is_ours, "{dependency}");
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! Runs the tests of `redlock` with the oldest version of each dependency that it allows.
+//! Runs the tests of `redlock`, and the shop example of `stock`, with the oldest version of each
+//! dependency that these libraries allow.
 //!
 //! The tests also use crates such as `sqlx` and `rslock`, which ask for newer versions, and cargo
 //! picks only one version for all. So a copy of the workspace replaces each dependency with the
@@ -27,12 +28,45 @@ struct Dependency {
 }
 
 pub(crate) fn check() -> anyhow::Result<()> {
+    run_shop()?;
+    test_redlock()
+}
+
+/// Adds `stock` to a project whose lock file already has the oldest versions, and runs the example
+/// there. Cargo must keep all that the project has locked.
+fn run_shop() -> anyhow::Result<()> {
+    let project = target().join("oldest-dependencies/shop");
+    fs::create_dir_all(project.join("src"))?;
+    fs::copy(
+        root().join("examples/shop/src/main.rs"),
+        project.join("src/main.rs"),
+    )?;
+    let mut manifest =
+        "[workspace]\n[package]\nname = 'shop'\nedition = '2024'\n[dependencies]\n".to_owned();
+    for Dependency { name, oldest, .. } in dependencies("stock", "--no-default-features")? {
+        manifest += &format!("{name} = {{ version = '={oldest}', default-features = false }}\n");
+    }
+    fs::write(project.join("Cargo.toml"), &manifest)?;
+    run_quietly(cargo(&["generate-lockfile"]).current_dir(&project))?;
+    let stock = root().join("stock");
+    manifest += &format!(
+        "stock = {{ path = '{}', default-features = false }}\n",
+        stock.display()
+    );
+    fs::write(project.join("Cargo.toml"), manifest)?;
+    let mut shop = cargo(&["run"]);
+    run(shop
+        .current_dir(&project)
+        .env("CARGO_TARGET_DIR", project.join("target")))
+}
+
+fn test_redlock() -> anyhow::Result<()> {
     setup::nextest()?;
     setup::install(&setup::packages_to_install(&needs::SHORT)?)?;
     let folder = target().join("oldest-dependencies");
     let workspace = folder.join("workspace");
     copy_workspace(&workspace)?;
-    let dependencies = dependencies()?;
+    let dependencies = dependencies("redlock", FEATURES)?;
     let sources = download(&dependencies, &folder)?;
 
     let mut manifest = fs::read_to_string(workspace.join("Cargo.toml"))?;
@@ -66,11 +100,11 @@ pub(crate) fn check() -> anyhow::Result<()> {
     run(tests.env("RUSTFLAGS", "--cap-lints=allow"))
 }
 
-/// Returns what the library depends on with [`FEATURES`].
-fn dependencies() -> anyhow::Result<Vec<Dependency>> {
-    let package = package("redlock")?;
+/// Returns the crates of others that a library depends on with these features.
+fn dependencies(library: &str, features: &str) -> anyhow::Result<Vec<Dependency>> {
+    let package = package(library)?;
     let declared = package["dependencies"].as_array().context("dependencies")?;
-    let mut tree = cargo(&["tree", "-p", "redlock", FEATURES]);
+    let mut tree = cargo(&["tree", "-p", library, features]);
     let tree = output(tree.args(["--edges=normal", "--depth=1", "--prefix=none"]))?;
     let dependency = |line: &str| {
         let (name, locked) = line.split_once(" v")?;
@@ -85,7 +119,11 @@ fn dependencies() -> anyhow::Result<Vec<Dependency>> {
         })
     };
     let read = |line| dependency(line).with_context(|| format!("{line} has no plain requirement"));
-    tree.lines().skip(1).map(read).collect()
+    let others = tree
+        .lines()
+        .skip(1)
+        .filter(|line| !line.starts_with("redlock "));
+    others.map(read).collect()
 }
 
 /// Downloads the oldest versions, which also shows that cargo can select them together. Returns the

@@ -128,7 +128,6 @@ impl Store {
     /// Commits a dummy change to test whether commits finish. A primary that has lost its replica
     /// or its majority accepts statements, but never finishes a commit. Later trials then time out
     /// waiting for the row lock, so they do not pile up on the server.
-    #[cfg(feature = "service")]
     pub(super) async fn trial_commit(&self) -> Result<(), StoreError> {
         // A new value each time gives the server something to commit.
         let value = rand::random::<u32>().into();

@@ -114,10 +114,6 @@ impl CommitTracker {
     }
 }
 
-#[cfg_attr(
-    not(feature = "service"),
-    allow(dead_code, reason = "only the service makes trial commits")
-)]
 impl CommitTracker {
     /// Whether a trial commit is needed to find out if commits are finishing.
     pub(in crate::store) fn needs_trial_commit(&self) -> bool {

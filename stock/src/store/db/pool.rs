@@ -50,7 +50,6 @@ impl Pool {
         })
     }
 
-    #[cfg(feature = "service")]
     pub(in crate::store) fn commit_tracker(&self) -> &CommitTracker {
         match self {
             Self::MySql(server) => &server.commits,
@@ -59,7 +58,6 @@ impl Pool {
     }
 
     /// Closes the SQLite connections that are not in use.
-    #[cfg(feature = "service")]
     pub(in crate::store) async fn close_idle_sqlite_connections(&self) {
         let Self::Sqlite(pool, _) = self else {
             return;

@@ -78,8 +78,8 @@ impl InventoryBuilder {
     }
 
     /// Sets how long a call may take, from a millisecond to a day. The default is 30 seconds. After
-    /// that time, a change that was sent fails with `outcome_unknown`, and any other call with
-    /// `timeout`.
+    /// that time, a change of units that was sent fails with `outcome_unknown`, and any other call
+    /// with `timeout`. A change, a creation or a rename may still finish afterwards.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.config.request_timeout = timeout;
         self
@@ -101,8 +101,11 @@ impl InventoryBuilder {
     pub async fn open(self) -> Result<Inventory, Error> {
         let config = self.into_config().map_err(Error::invalid)?;
         let instance = Instance::open_with_config(&config).await;
-        let instance =
-            instance.map_err(|error| ErrorKind::Open(Arc::from(error.into_boxed_dyn_error())))?;
+        let instance = instance.map_err(|error| {
+            ErrorKind::Open(Arc::from(Box::<dyn std::error::Error + Send + Sync>::from(
+                error,
+            )))
+        })?;
         Ok(Inventory::owning(instance))
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`,
 //! `variants` (renaming and regrouping), `order`, `basket`, `goods` and `requests` (changing
-//! records), `levels`, `reads`, `lists` and `feed` (reading them), `health`, `timeout`, `error`.
+//! records), `levels`, `reads`, `lists` and `feed` (reading them), `health`, `limits`, `error`.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -18,6 +18,7 @@ mod feed;
 mod goods;
 mod health;
 mod levels;
+mod limits;
 mod line;
 mod lists;
 mod name;
@@ -27,13 +28,14 @@ mod order_totals;
 mod reads;
 mod requests;
 mod skus;
-mod timeout;
 mod variants;
 #[cfg(feature = "service")]
 mod warm_up;
 
 use std::sync::Arc;
 use std::time::Duration;
+
+use tokio::sync::Semaphore;
 
 pub use self::basket::Basket;
 pub(crate) use self::basket::BasketOperation;
@@ -72,14 +74,15 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 #[derive(Debug, Clone)]
 pub struct Inventory {
     instance: Arc<Instance>,
-    caches: Arc<Caches>,
+    shared: Arc<Shared>,
     /// `Some` if this inventory owns the instance, and so has to stop its background tasks.
     _stop_on_drop: Option<Arc<StopBackgroundOnDrop>>,
 }
 
-/// What the clones of an inventory remember, besides the records in the instance's cache.
+/// What the clones of an inventory share, besides the instance.
 #[derive(Debug)]
-struct Caches {
+struct Shared {
+    read_permits: Semaphore,
     skus: SkuCache,
     feed: Feed,
     health: HealthCache,
@@ -120,11 +123,13 @@ impl Inventory {
         InventoryBuilder::new(database_url)
     }
 
-    /// Uses an instance whose background jobs someone else stops.
-    pub(crate) fn sharing(instance: Arc<Instance>) -> Self {
+    /// Uses an instance whose background jobs someone else stops. `max_reads` limits the reads that
+    /// [take a permit](Self::with_read_permit).
+    pub(crate) fn sharing(instance: Arc<Instance>, max_reads: usize) -> Self {
         Self {
             instance,
-            caches: Arc::new(Caches {
+            shared: Arc::new(Shared {
+                read_permits: Semaphore::new(max_reads),
                 skus: SkuCache::new(),
                 feed: Feed::default(),
                 health: HealthCache::default(),
@@ -138,14 +143,14 @@ impl Inventory {
         let instance = Arc::new(instance);
         Self {
             _stop_on_drop: Some(Arc::new(StopBackgroundOnDrop(instance.clone()))),
-            ..Self::sharing(instance)
+            ..Self::sharing(instance, Semaphore::MAX_PERMITS)
         }
     }
 
     /// Finishes requests in flight, releases leases and closes the connections, for all clones.
     /// Returns false if that took longer than 20 seconds. Acknowledged changes are safe in any
-    /// case. Later calls fail with `not_ready`, and so does a call that waits for
-    /// [changes](Self::changes).
+    /// case. From then on, calls that read or change the stock fail with `not_ready`, even one that
+    /// is waiting for [changes](Self::changes).
     ///
     /// # Examples
     ///

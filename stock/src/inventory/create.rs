@@ -89,7 +89,7 @@ impl Inventory {
     ///
     /// # Cancel safety
     ///
-    /// All records are created or none, also if the call times out. Retry it to be sure.
+    /// The records may still be created, also after a timeout. Retry the call to be sure.
     ///
     /// # Examples
     ///
@@ -116,20 +116,29 @@ impl Inventory {
         records: impl IntoIterator<Item = impl Into<NewRecord>>,
     ) -> Result<Vec<Created>, Error> {
         let records: Vec<NewRecord> = records.into_iter().map(Into::into).collect();
+        let inventory = self.clone();
+        self.write_with_timeout(async move { inventory.create_all_without_timeout(records).await })
+            .await
+    }
+
+    pub(crate) async fn create_all_without_timeout(
+        &self,
+        records: Vec<NewRecord>,
+    ) -> Result<Vec<Created>, Error> {
         if !(1..=MAX_NEW_RECORDS).contains(&records.len()) {
             return Err(Error::invalid(format!(
                 "the request has {} records; expected 1 to {MAX_NEW_RECORDS}",
                 records.len()
             )));
         }
-        let created = self.with_timeout(self.create_all_without_limit(&records));
+        let created = self.create_all_without_limit(&records);
         created.await.map_err(|error| {
             let record = error.line().and_then(|line| records.get(line - 1));
             error.with_named_sku(record.and_then(|record| record.sku.as_deref()))
         })
     }
 
-    /// Like [`create_all`](Self::create_all), for any number of records.
+    /// Like [`create_all`](Self::create_all), for any number of records and without the timeout.
     pub(crate) async fn create_all_without_limit(
         &self,
         records: &[NewRecord],
@@ -188,7 +197,7 @@ impl Inventory {
                 .await?,
         );
         for binding in &new_bindings {
-            self.caches.skus.forget(&binding.sku, binding.variant_id);
+            self.shared.skus.forget(&binding.sku, binding.variant_id);
         }
         if let Some(cache) = self.instance.cache() {
             for record in inserted.values() {

@@ -22,8 +22,9 @@ const DEFAULT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Why a call failed. It has the same [code](Self::code) and details as the HTTP service's error.
 ///
-/// No units have moved, unless the code is `outcome_unknown`. If the error [is
-/// retryable](Self::is_retryable), repeat the call with the same [request id](Self::request_id).
+/// Nothing has changed, unless the code is `outcome_unknown`, or a creation or a rename has ended
+/// with `timeout`. If the error [is retryable](Self::is_retryable), repeat the call, and give a
+/// change the same [request id](Self::request_id).
 #[derive(Debug, Clone)]
 pub struct Error {
     kind: Box<ErrorKind>,
@@ -75,6 +76,8 @@ pub(crate) enum ErrorKind {
         problems: String,
         retry_after: Duration,
     },
+    #[error("too many requests at once")]
+    TooManyReads,
     #[error("the request took too long")]
     Timeout,
     #[error("request {0} timed out but may still be applied; retry it with the same id")]
@@ -122,6 +125,7 @@ impl Error {
             ErrorKind::UnknownSku { .. } => Code::NotFound,
             ErrorKind::AlreadyBound { .. } | ErrorKind::AlreadyExists { .. } => Code::AlreadyExists,
             ErrorKind::Open(_) | ErrorKind::Closed | ErrorKind::NotReady { .. } => Code::NotReady,
+            ErrorKind::TooManyReads => Code::Overloaded,
             ErrorKind::Timeout => Code::Timeout,
             ErrorKind::StillRunning(_) => Code::OutcomeUnknown,
             ErrorKind::ChangesPruned { .. } => Code::ChangesPruned,

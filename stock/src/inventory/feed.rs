@@ -1,5 +1,5 @@
 //! The change feed. All consumers of an inventory share their database reads: of the feed's head,
-//! and of the latest changes.
+//! and of the latest changes. Only the consumer that runs such a query takes a read permit.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -157,16 +157,17 @@ impl Inventory {
         &self,
         is_usable: impl Fn(&HeadRead) -> bool,
     ) -> Result<Arc<HeadRead>, Error> {
-        let mut latest = self.caches.feed.0.lock().await;
+        let mut latest = self.shared.feed.0.lock().await;
         let earlier = match &*latest {
             Some(reading) if is_usable(reading) => return Ok(reading.clone()),
             Some(reading) => reading.head.clone(),
             None => FeedHead::default(),
         };
         let started_at = Instant::now();
+        let head = async { Ok(self.store().read_and_advance_feed_head(&earlier).await?) };
         let reading = HeadRead {
             started_at,
-            head: self.store().read_and_advance_feed_head(&earlier).await?,
+            head: self.with_read_permit(head).await?,
             finished_at: Instant::now(),
             page: Mutex::default(),
         };
@@ -188,7 +189,7 @@ impl Inventory {
             }
             latest.clone()
         };
-        let read = || self.read_page(&page.after, &reading.head);
+        let read = || self.with_read_permit(self.read_page(&page.after, &reading.head));
         page.changes.get_or_try_init(read).await.cloned()
     }
 

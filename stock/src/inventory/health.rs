@@ -131,7 +131,7 @@ impl Inventory {
 
     /// Checks the dependencies, unless that was just done. Concurrent calls share one check.
     async fn recent_report(&self) -> ReadinessReport {
-        let mut last = self.caches.health.0.lock().await;
+        let mut last = self.shared.health.0.lock().await;
         if let Some((at, report)) = &*last
             && at.elapsed() < REPORT_CACHE_TTL
         {

@@ -1,10 +1,12 @@
-//! The time limit of each call, and what calls do once the inventory is closed.
+//! What ends a call early: its timeout, too many reads at once, and a closed inventory.
 
 use tokio::time::{Instant, timeout_at};
 
 use super::Inventory;
 use super::error::{Error, ErrorKind};
+use crate::domain::code::Code;
 use crate::domain::request::RequestId;
+use crate::finish_on_drop::FinishOnDrop;
 
 impl Inventory {
     /// When a call that begins now must end.
@@ -12,7 +14,27 @@ impl Inventory {
         Instant::now() + self.instance.config().request_timeout
     }
 
-    /// Runs a read, or a write that is safe to repeat without a request id.
+    /// Runs a read, unless too many are running already.
+    pub(crate) async fn with_read_permit<T>(
+        &self,
+        read: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let permit = self.shared.read_permits.try_acquire();
+        let _permit = permit.map_err(|_| ErrorKind::TooManyReads)?;
+        read.await
+    }
+
+    /// Runs a write that is safe to repeat without a request id. It continues after the timeout, so
+    /// that the caches learn of its commit.
+    pub(super) async fn write_with_timeout<T: Send + 'static>(
+        &self,
+        write: impl Future<Output = Result<T, Error>> + Send + 'static,
+    ) -> Result<T, Error> {
+        self.with_timeout(async { FinishOnDrop::new(write).await })
+            .await
+    }
+
+    /// Runs a call that has a single step, and sends no request with an id.
     pub(crate) fn with_timeout<T>(
         &self,
         work: impl Future<Output = Result<T, Error>>,
@@ -39,7 +61,8 @@ impl Inventory {
         };
         // The parts of a closing instance report a full queue or a silent database. Name the real
         // cause, unless that would hide an unknown outcome.
-        if self.instance.is_closed() && error.is_retryable() && error.request_id().is_none() {
+        let may_be_applied = matches!(error.code(), Code::OutcomeUnknown | Code::Timeout);
+        if self.instance.is_closed() && error.is_retryable() && !may_be_applied {
             return Err(ErrorKind::Closed.into());
         }
         Err(error)

@@ -202,7 +202,7 @@ impl Inventory {
     /// # }
     /// ```
     pub async fn variants_of(&self, skus: &[Sku]) -> Result<HashMap<Sku, Id>, Error> {
-        let cache = &self.caches.skus.variants;
+        let cache = &self.shared.skus.variants;
         let invalidations = self.record_cache_clear_count();
         let renames = self.sku_invalidation_count();
         let (mut found, missing) = cache.look_up(skus, invalidations);
@@ -212,7 +212,7 @@ impl Inventory {
                 cache.insert(sku.clone(), binding.variant_id, invalidations);
                 found.insert(sku, binding.variant_id);
                 // Cache the variant's current SKU too, because the response will need it.
-                self.caches
+                self.shared
                     .skus
                     .skus
                     .insert(binding.variant_id, binding.sku, renames);
@@ -239,7 +239,7 @@ impl Inventory {
     /// # }
     /// ```
     pub async fn skus_of(&self, variant_ids: &[Id]) -> Result<HashMap<Id, Sku>, Error> {
-        let cache = &self.caches.skus.skus;
+        let cache = &self.shared.skus.skus;
         let invalidations = self.sku_invalidation_count();
         let (mut found, missing) = cache.look_up(variant_ids, invalidations);
         for variant_ids in missing.chunks(MAX_PAGE as usize) {
@@ -258,7 +258,7 @@ impl Inventory {
     /// It also caches the absence of a SKU, which saves a query per response. As a result, a SKU
     /// that another instance assigns may be missing for up to five minutes.
     pub(crate) async fn skus_for_response(&self, variant_ids: &[Id]) -> HashMap<Id, Sku> {
-        let cache = &self.caches.skus;
+        let cache = &self.shared.skus;
         let invalidations = self.sku_invalidation_count();
         let (mut found, missing) = cache.skus.look_up(variant_ids, invalidations);
         let (_, unknown) = cache.without_sku.look_up(&missing, invalidations);
@@ -301,7 +301,7 @@ impl Inventory {
     /// How many times the cached SKUs of variants were invalidated, by a rename or by clearing the
     /// cache.
     fn sku_invalidation_count(&self) -> u64 {
-        self.record_cache_clear_count() + self.caches.skus.renames.load(Ordering::SeqCst)
+        self.record_cache_clear_count() + self.shared.skus.renames.load(Ordering::SeqCst)
     }
 
     /// How many times the record cache has been cleared.

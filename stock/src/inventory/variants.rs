@@ -24,7 +24,7 @@ impl Inventory {
     ///
     /// # Cancel safety
     ///
-    /// The variant may still be renamed. Retry the call to be sure.
+    /// The variant may still be renamed, also after a timeout. Retry the call to be sure.
     ///
     /// # Examples
     ///
@@ -42,10 +42,13 @@ impl Inventory {
     /// # }
     /// ```
     pub async fn rename_sku(&self, from: &str, to: &str) -> Result<Sku, Error> {
-        Ok(self.rename_sku_returning_binding(from, to).await?.sku)
+        let inventory = self.clone();
+        let (from, to) = (from.to_owned(), to.to_owned());
+        let rename = async move { inventory.rename_sku_returning_binding(&from, &to).await };
+        Ok(self.write_with_timeout(rename).await?.sku)
     }
 
-    /// Like [`rename_sku`](Self::rename_sku), and also returns the variant.
+    /// Like [`rename_sku`](Self::rename_sku), without the timeout. Also returns the variant.
     pub(crate) async fn rename_sku_returning_binding(
         &self,
         from: &str,
@@ -53,10 +56,9 @@ impl Inventory {
     ) -> Result<SkuBinding, Error> {
         let from = Sku::new(from)?;
         let to = Sku::new(to)?;
-        let renamed = retry_on_conflict(|| self.try_to_rename(&from, &to));
-        let renamed = self.with_timeout(renamed).await;
+        let renamed = retry_on_conflict(|| self.try_to_rename(&from, &to)).await;
         // Invalidate the cached SKUs even after an error, because the commit may have taken effect.
-        self.caches.skus.note_rename();
+        self.shared.skus.note_rename();
         renamed
     }
 

@@ -54,10 +54,9 @@ pub(super) struct AppState {
     pub(super) tasks: TaskTracker,
     /// Set before `closing` is cancelled, to make load balancers send their requests elsewhere.
     is_draining: AtomicBool,
-    /// Permits for requests that change something.
+    /// Permits for requests that change something. The inventory has separate ones for reads, so
+    /// that writes waiting for a lock cannot use them up.
     writes: Arc<Semaphore>,
-    /// Permits for reads. They are separate, so that writes waiting for a lock cannot use them up.
-    reads: Semaphore,
     watchers: Arc<Semaphore>,
 }
 
@@ -76,14 +75,13 @@ impl AppState {
             .queue
             .min(settings.base.clients - settings.base.clients / 4);
         Self {
-            inventory: Inventory::sharing(instance),
+            inventory: Inventory::sharing(instance, settings.base.queue),
             forwarding,
             room,
             closing,
             tasks: TaskTracker::new(),
             is_draining: AtomicBool::new(false),
             writes: Arc::new(Semaphore::new(writes)),
-            reads: Semaphore::new(settings.base.queue),
             watchers: Arc::new(Semaphore::new(MAX_CONTROL_ROOM_STREAMS)),
             settings,
         }
@@ -132,20 +130,18 @@ impl AppState {
         &self,
         read: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Problem> {
-        let _permit = self
-            .reads
-            .try_acquire()
-            .map_err(|_| Problem::overloaded())?;
-        Ok(read.await?)
+        Ok(self.inventory.with_read_permit(read).await?)
     }
 
-    /// Runs a write that has no request id. It keeps running if the client disconnects.
+    /// Runs a write that has no request id. It keeps running if it times out or the client
+    /// disconnects.
     pub(super) async fn run_write<T: Send + 'static>(
         &self,
         permit: WritePermit,
         work: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Problem> {
-        let finished = self.run_uncancellable(permit, work).await;
+        let work = async { Ok(self.run_uncancellable(permit, work).await) };
+        let finished = self.inventory.with_timeout(work).await?;
         Ok(finished.map_err(|_| Problem::internal())??)
     }
 

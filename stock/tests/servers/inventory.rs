@@ -220,3 +220,23 @@ async fn an_inventory_without_a_quorum_is_healthy_enough_and_names_the_problem()
     let names_leases = |problems: Vec<String>| problems.concat().contains("without leases");
     eventually(async || inventory.health().await.is_ok_and(names_leases)).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rename_that_times_out_still_finishes_and_reaches_the_cache() {
+    let backend = Backend::mariadb().await;
+    let (proxy, url) = backend.proxy().await;
+    let builder = Inventory::builder(&url).timeout(Duration::from_secs(1));
+    let inventory = builder.open().await.unwrap();
+    eventually(async || inventory.create("OLD", 5).await.is_ok()).await;
+    let is_shown_as = async |sku: &str| {
+        let levels = inventory.levels(["OLD"]).await;
+        levels.is_ok_and(|levels| levels[0].sku.as_ref().unwrap() == sku)
+    };
+    eventually(async || is_shown_as("OLD").await).await;
+
+    proxy.set(Mode::BlackHole);
+    let error = inventory.rename_sku("OLD", "NEW").await.unwrap_err();
+    assert_eq!(error.code(), "timeout");
+    proxy.set(Mode::Forward);
+    eventually(async || is_shown_as("NEW").await).await;
+}

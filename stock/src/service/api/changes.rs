@@ -71,7 +71,7 @@ async fn read_changes(
     } else {
         ChangePage {
             items: Vec::new(),
-            next: app.run_read(app.inventory.latest_cursor()).await?,
+            next: app.inventory.latest_cursor().await?,
         }
     };
     if !prefers_event_stream(&headers) {
@@ -96,20 +96,17 @@ async fn read_changes(
 }
 
 /// Returns the changes after `cursor`. Waits for one until `wait` has elapsed or the service shuts
-/// down. A waiting consumer takes no read permit, so that consumers cannot use them all up.
+/// down.
 async fn wait_for_changes(
     app: &App,
     cursor: &ChangeCursor,
     wait: Duration,
 ) -> Result<ChangePage, Problem> {
-    if !wait.is_zero() {
-        let page = app.inventory.changes(cursor, wait);
-        if let Some(page) = app.closing.run_until_cancelled(page).await {
-            return Ok(page?);
-        }
-    }
-    app.run_read(app.inventory.changes(cursor, Duration::ZERO))
-        .await
+    let page = app.inventory.changes(cursor, wait);
+    Ok(match app.closing.run_until_cancelled(page).await {
+        Some(page) => page?,
+        None => app.inventory.changes(cursor, Duration::ZERO).await?,
+    })
 }
 
 /// Extracts the request's cursor. `Last-Event-ID` takes precedence over `after`, because a

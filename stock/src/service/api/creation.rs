@@ -56,8 +56,9 @@ pub(super) async fn put_record(
     let stock = new.stock.to_stock()?;
     let inventory = app.inventory.clone();
     let put = async move {
-        let creation = inventory.create_by_key(record.key(), product_id, stock);
-        inventory.with_timeout(creation).await
+        inventory
+            .create_by_key(record.key(), product_id, stock)
+            .await
     };
     Ok(match app.run_write(permit, put).await? {
         Creation::Created(record) => (StatusCode::CREATED, Json(record.into())),
@@ -144,7 +145,7 @@ pub(super) async fn create_records(
 ) -> Result<Json<CreatedRecords>, Problem> {
     let records = convert_lines(new.records.iter(), RecordLine::to_new_record)?;
     let inventory = app.inventory.clone();
-    let create = async move { inventory.create_all(records).await };
+    let create = async move { inventory.create_all_without_timeout(records).await };
     let created = app.run_write(permit, create).await?.into_iter();
     let record = |created: Created| Record::new(created.record, created.sku.as_ref());
     Ok(Json(CreatedRecords {

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use serde_json::json;
 use stock::domain::operation::{Operation, Quantity, StockKey};
 use stock::domain::request::Change;
@@ -68,14 +69,13 @@ async fn long_polling_feed_consumers_share_their_database_reads() {
     let began = Instant::now();
     let before = statements().await;
     let waiting = (0..50).map(|_| running.client.get(&path));
-    for answer in futures_util::future::join_all(waiting).await {
+    for answer in join_all(waiting).await {
         assert_eq!(changes(&answer.ok()), []);
     }
     let read = statements().await - before;
     println!("50 consumers have waited for 2 s: {read} statements");
-    // Without sharing, each consumer would cause twenty a second. A wait can end up to one poll
-    // interval early, and must not be rounded down to a single second then.
-    let most = 60 * began.elapsed().as_secs().max(2);
+    // Without sharing, each consumer would cause twenty a second.
+    let most = 60 * began.elapsed().as_secs();
     assert!((2..most).contains(&read), "{read} statements");
 }
 
@@ -90,4 +90,26 @@ async fn orders_that_are_sent_twice_do_not_stop_the_feed() {
         }
     }
     assert_eq!(shop.next().await, versions(1, 1..=300));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_feed_consumers_that_run_a_query_count_as_reads() {
+    let backend = Backend::mariadb().await;
+    let (proxy, url) = backend.proxy().await;
+    let running = Running::with(|settings| {
+        settings.database_url = Some(url.into());
+        settings.queue = 4;
+    });
+    let running = running.await;
+    for variant in 1..=20 {
+        running.client.make(variant, 5).await;
+    }
+    proxy.set(Mode::Delay(Duration::from_millis(50)));
+    let count_rejected = async |query: fn(u64) -> String| {
+        let paths = Vec::from_iter((0..20).map(|number| format!("/v1/changes?{}", query(number))));
+        let answers = join_all(paths.iter().map(|path| running.client.get(path))).await;
+        answers.iter().filter(|answer| answer.status == 503).count()
+    };
+    assert_eq!(count_rejected(|_| "after=0".to_owned()).await, 0);
+    assert!(count_rejected(|number| format!("after={number}&wait=5")).await > 0);
 }

@@ -1,5 +1,7 @@
 //! The part of a request that concerns a whole order.
 
+use std::collections::HashMap;
+
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
@@ -153,6 +155,24 @@ impl WholeOrder {
             reference: self.note.reference.clone(),
             ..change
         }
+    }
+
+    /// Returns the fingerprint that a move or a return would have if its lines followed the
+    /// sequence of these variants. `None` for a request without such lines.
+    pub(crate) fn fingerprint_with_lines_sorted_like(
+        &self,
+        variant_ids: impl Iterator<Item = Id>,
+    ) -> Option<String> {
+        let mut sorted = self.clone();
+        let (OrderKind::Move { lines, .. } | OrderKind::Return { lines }) = &mut sorted.kind else {
+            return None;
+        };
+        let mut places = HashMap::new();
+        for (place, variant_id) in variant_ids.enumerate() {
+            places.entry(variant_id).or_insert(place);
+        }
+        lines.sort_by_key(|line| places.get(&line.variant_id).copied());
+        sorted.fingerprint(&[])
     }
 
     /// NOTE: the digested text must never change, because retries are compared with stored

@@ -276,13 +276,23 @@ fn is_retry(request: &Request, entries: &[LogEntry]) -> bool {
     // The request acts on an existing order, as a payment does. Do not compare the records and
     // quantities of the log entries. They depend on what the order held when the first request ran,
     // and not only on the request.
-    entries.iter().all(|entry| match &fingerprint {
-        Some(fingerprint) => {
-            let asked = entry.note.asked.as_ref();
-            asked.is_some_and(|asked| asked.ends_with(fingerprint))
-        }
-        None => entry.matches(&order.change_for_hold(entry.key, entry.quantity), None),
-    })
+    let Some(fingerprint) = fingerprint else {
+        let change = |entry: &LogEntry| order.change_for_hold(entry.key, entry.quantity);
+        return entries
+            .iter()
+            .all(|entry| entry.matches(&change(entry), None));
+    };
+    let is_logged = |fingerprint: String| {
+        let mut asked = entries.iter().map(|entry| entry.note.asked.as_ref());
+        asked.all(|asked| asked.is_some_and(|asked| asked.ends_with(&fingerprint)))
+    };
+    // A second notice of one payment may list its items in another sequence. As a conflict, it
+    // would pass for a second payment, and the shop would refund the only one.
+    let variants = entries.iter().map(|entry| entry.key.variant_id);
+    is_logged(fingerprint)
+        || order
+            .fingerprint_with_lines_sorted_like(variants)
+            .is_some_and(is_logged)
 }
 
 /// Everything that one transaction must write.

@@ -170,3 +170,41 @@ async fn changes_waits_beyond_the_timeout_until_a_change_comes_or_its_wait_is_ov
     assert_eq!(page.items[0].sku.as_ref().unwrap(), "TEE");
     assert_eq!(page.items[0].item.entry.after.stock(), 3);
 }
+
+#[tokio::test]
+async fn a_payment_with_its_items_in_another_sequence_is_a_retry() {
+    let backend = Backend::sqlite().await;
+    let inventory = open(&backend).await;
+    let [a, b, c] = [("A", 1), ("B", 2), ("C", 3)];
+    inventory.create_all([a, b, c]).await.unwrap();
+    let order = inventory.order("1");
+    order.lock([a, b, c]).await.unwrap();
+    let pay = |lines: &[(&str, u64)], reference| {
+        order
+            .reserve()
+            .lines(lines)
+            .reference(reference)
+            .request_id("paid")
+    };
+    let first = pay(&[b, c, a], "pay-1").await.unwrap();
+
+    for lines in [
+        [a, b, c],
+        [a, c, b],
+        [b, a, c],
+        [b, c, a],
+        [c, a, b],
+        [c, b, a],
+    ] {
+        let retry = pay(&lines, "pay-1").await.unwrap();
+        assert!(retry.replayed && retry.records == first.records);
+    }
+    for other in [
+        pay(&[a, b, c], "pay-2"),
+        pay(&[a, b], "pay-1"),
+        pay(&[a, b, c, a], "pay-1"),
+        pay(&[a, ("B", 3), ("C", 2)], "pay-1"),
+    ] {
+        assert_eq!(other.await.unwrap_err().code(), "request_conflict");
+    }
+}

@@ -125,11 +125,14 @@ pub use self::{
     domain::hold::{ExpiredLine, Expiry, Held, Hold, HoldState},
     domain::levels::StockLevels,
     domain::log::{LogEntry, LoggedEntry},
-    domain::note::{Note, Reason, Reference},
-    domain::operation::{Id, Operation, Quantity, StockKey},
+    domain::note::{InvalidText, Note, Reason, Reference},
+    domain::operation::{
+        Id, InvalidId, InvalidOperation, InvalidQuantity, InvalidStockKey, Operation, Quantity,
+        StockKey,
+    },
     domain::record::StockRecord,
-    domain::request::{Change, ExpiresIn, OrderId, Request, RequestId},
-    domain::sku::{Sku, WithSku},
+    domain::request::{Change, ExpiresIn, InvalidRequest, OrderId, Request, RequestId},
+    domain::sku::{InvalidSku, Sku, WithSku},
     domain::unit_of_work::Answer,
     inventory::{
         Adjustment, Basket, Call, ChangePage, Created, EarlierAnswer, Error, Inventory,

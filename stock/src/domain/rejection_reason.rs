@@ -62,7 +62,7 @@ pub enum RejectionReason {
     },
     /// `most` is the largest number of units that one of the warehouses can give.
     #[error(
-        "{} requested, but no warehouse in `warehouse_ids` can supply more than {most}",
+        "{} requested, but none of the line's warehouses can supply more than {most}",
         count_of(*quantity, "unit")
     )]
     NoWarehouse { quantity: u64, most: u64 },

@@ -2,6 +2,7 @@
 
 use std::borrow::Borrow;
 use std::fmt;
+use std::ops::Deref;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -66,9 +67,11 @@ impl fmt::Display for Sku {
     }
 }
 
-impl PartialEq<str> for Sku {
-    fn eq(&self, text: &str) -> bool {
-        self.as_str() == text
+impl Deref for Sku {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        &self.0
     }
 }
 
@@ -109,6 +112,14 @@ pub struct WithSku<T> {
     pub item: T,
     /// The variant's SKU, or `None` if it has none.
     pub sku: Option<Sku>,
+}
+
+impl<T> Deref for WithSku<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.item
+    }
 }
 
 /// A SKU and its variant.

@@ -1,16 +1,18 @@
 //! Opens an [`Inventory`] from typed settings. No environment variable is read.
 
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 use std::time::Duration;
 
 use redlock::Redlock;
 
 use super::Inventory;
 use super::error::{Error, ErrorKind};
+use crate::error_chain::chain;
 use crate::instance::{Config, Instance, LockSource};
 use crate::redis_address::{RedisAddress, is_bare_host};
+use crate::repository::RepositoryError;
 use crate::settings::{RepositoryKind, Secret};
+use crate::store::StoreError;
 use crate::store::url::DatabaseUrl;
 
 /// The shortest allowed retention of the log. A request can be retried safely only while its log
@@ -96,15 +98,15 @@ impl InventoryBuilder {
     ///
     /// # Errors
     ///
-    /// Fails with `invalid_request` for settings that cannot be used, and with `not_ready` if a
-    /// server fails. The message names that server.
+    /// Fails with `invalid_request` for settings that cannot be used, and with `not_ready` if the
+    /// database or Redis cannot be used. The message says why, and the error [is
+    /// retryable](Error::is_retryable) if a server is down or busy.
     pub async fn open(self) -> Result<Inventory, Error> {
         let config = self.into_config().map_err(Error::invalid)?;
         let instance = Instance::open_with_config(&config).await;
-        let instance = instance.map_err(|error| {
-            ErrorKind::Open(Arc::from(Box::<dyn std::error::Error + Send + Sync>::from(
-                error,
-            )))
+        let instance = instance.map_err(|error| ErrorKind::Open {
+            message: chain(error.as_ref()),
+            is_retryable: error.chain().any(is_outage),
         })?;
         Ok(Inventory::owning(instance))
     }
@@ -148,5 +150,14 @@ impl InventoryBuilder {
             }
             _ => Ok(config),
         }
+    }
+}
+
+/// Whether this cause of a failed start can go away without a change of the settings.
+fn is_outage(cause: &(dyn std::error::Error + 'static)) -> bool {
+    match cause.downcast_ref() {
+        Some(RepositoryError::Store(error)) => error.is_outage(),
+        Some(error) => error.code().status() == 503,
+        None => cause.downcast_ref().is_some_and(StoreError::is_outage),
     }
 }

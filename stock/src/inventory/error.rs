@@ -1,7 +1,6 @@
 //! The one error type of [`Inventory`](super::Inventory).
 
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::order_totals::OrderTotals;
@@ -14,6 +13,7 @@ use crate::domain::request::{InvalidRequest, OrderId, RequestId};
 use crate::domain::sku::{InvalidSku, Sku};
 use crate::domain::unit_of_work::Rejection;
 use crate::engine::JobError;
+use crate::error_chain::chain;
 use crate::repository::RepositoryError;
 use crate::store::StoreError;
 
@@ -25,7 +25,7 @@ const DEFAULT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Nothing has changed, unless the code is `outcome_unknown`, or a creation or a rename has ended
 /// with `timeout`. If the error [is retryable](Self::is_retryable), repeat the call, and give a
 /// change the same [request id](Self::request_id).
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Error {
     kind: Box<ErrorKind>,
     line: Option<usize>,
@@ -61,13 +61,13 @@ pub(crate) enum ErrorKind {
     AlreadyBound { sku: Sku, variant_id: Id },
     /// The record exists with another product, or was created with another stock.
     #[error(
-        "{} already exists with product {} and {}; use an operation to change its stock",
+        "{} already exists with product {} and {}; use `add` or a count to change its stock",
         record.key, record.product_id, count_of(record.levels.stock(), "unit")
     )]
     AlreadyExists { record: StockRecord },
     /// The inventory could not be [opened](super::InventoryBuilder::open).
-    #[error(transparent)]
-    Open(Arc<dyn std::error::Error + Send + Sync>),
+    #[error("{message}")]
+    Open { message: String, is_retryable: bool },
     #[error("the inventory is closed")]
     Closed,
     /// The health check has found a server without which the inventory cannot work.
@@ -124,7 +124,9 @@ impl Error {
             }
             ErrorKind::UnknownSku { .. } => Code::NotFound,
             ErrorKind::AlreadyBound { .. } | ErrorKind::AlreadyExists { .. } => Code::AlreadyExists,
-            ErrorKind::Open(_) | ErrorKind::Closed | ErrorKind::NotReady { .. } => Code::NotReady,
+            ErrorKind::Open { .. } | ErrorKind::Closed | ErrorKind::NotReady { .. } => {
+                Code::NotReady
+            }
             ErrorKind::TooManyReads => Code::Overloaded,
             ErrorKind::Timeout => Code::Timeout,
             ErrorKind::StillRunning(_) => Code::OutcomeUnknown,
@@ -139,7 +141,7 @@ impl Error {
     pub fn is_retryable(&self) -> bool {
         match self.kind() {
             ErrorKind::Closed => false,
-            ErrorKind::Open(error) => is_caused_by_outage(error.as_ref()),
+            ErrorKind::Open { is_retryable, .. } => *is_retryable,
             _ => self.code().status() == 503,
         }
     }
@@ -336,6 +338,16 @@ impl fmt::Display for Error {
     }
 }
 
+/// Shows the code and the message with its causes, because `unwrap` and `main` print this.
+impl fmt::Debug for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Error")
+            .field("code", &self.code())
+            .field("message", &chain(self))
+            .finish()
+    }
+}
+
 impl std::error::Error for Error {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         self.kind.source()
@@ -353,16 +365,6 @@ impl From<ErrorKind> for Error {
             order: None,
         }
     }
-}
-
-/// Whether this error, or one of its sources, comes from a server that is down or busy.
-fn is_caused_by_outage(error: &(dyn std::error::Error + 'static)) -> bool {
-    let mut chain = std::iter::successors(Some(error), |error| error.source());
-    let code = chain.find_map(|error| {
-        let of_store = error.downcast_ref().map(StoreError::code);
-        of_store.or_else(|| error.downcast_ref().map(RepositoryError::code))
-    });
-    code.is_some_and(|code| code.status() == 503)
 }
 
 /// Implements `From` for each source type by first converting it to the type after the arrow.

@@ -116,7 +116,7 @@ impl Inventory {
     ///
     /// let cursor: ChangeCursor = stored.parse()?;
     /// let page = inventory.changes(&cursor, Duration::from_secs(30)).await?;
-    /// let available = page.items.iter().map(|change| change.item.entry.after.available());
+    /// let available = page.items.iter().map(|change| change.entry.after.available());
     /// assert_eq!(Vec::from_iter(available), [10, 8]);
     /// let stored = page.next.to_string();
     /// # Ok(())

@@ -49,7 +49,8 @@ impl Inventory {
 
     /// Returns up to 1,000 records from the nearest caches that have them, as a product page needs
     /// them. Each record appears once, oldest first. Unknown SKUs and missing records are left out,
-    /// and cost a query each time.
+    /// and cost a query each time. A SKU alone means warehouse 0, so to find an item in all
+    /// warehouses, [list](Self::list) a [`Selection::sku`](super::Selection::sku).
     ///
     /// # Examples
     ///
@@ -63,8 +64,8 @@ impl Inventory {
     ///
     /// let levels = inventory.levels(["MUG", "GIFT-CARD"]).await?;
     /// assert_eq!(levels.len(), 1);
-    /// assert_eq!(levels[0].sku.as_ref().unwrap(), "MUG");
-    /// assert_eq!(levels[0].item.available(), 4);
+    /// assert_eq!(levels[0].sku.as_deref(), Some("MUG"));
+    /// assert_eq!(levels[0].available(), 4);
     /// # Ok(())
     /// # }
     /// ```

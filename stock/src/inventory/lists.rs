@@ -120,7 +120,7 @@ impl Inventory {
     /// assert_eq!(first.items.len(), 2);
     ///
     /// let second = inventory.list(&Selection::all(), first.next, size).await?;
-    /// assert_eq!(second.items[0].sku.as_ref().unwrap(), "MUG");
+    /// assert_eq!(second.items[0].sku.as_deref(), Some("MUG"));
     /// assert_eq!(second.items[0].item.available(), 10);
     /// assert_eq!(second.next, None);
     /// # Ok(())

@@ -392,8 +392,9 @@ impl<'a> IntoFuture for Call<'a, LockOrder> {
 }
 
 impl Call<'_, MoveOrder> {
-    /// Moves just these units, all or nothing. By default the call moves all that the order holds.
-    /// An extension or a cancellation cannot have lines.
+    /// Moves just these units, all or nothing, instead of any lines that were set before. By
+    /// default the call moves all that the order holds. An extension or a cancellation cannot
+    /// have lines.
     pub fn lines(mut self, lines: impl IntoIterator<Item = impl Into<Line>>) -> Self {
         self.action.lines = Some(lines.into_iter().map(Into::into).collect());
         self

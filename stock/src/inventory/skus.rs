@@ -234,7 +234,7 @@ impl Inventory {
     /// let variant_id = inventory.create("TEE-M", 10).await?.key.variant_id;
     ///
     /// let skus = inventory.skus_of(&[variant_id]).await?;
-    /// assert_eq!(&skus[&variant_id], "TEE-M");
+    /// assert_eq!(skus[&variant_id].as_str(), "TEE-M");
     /// # Ok(())
     /// # }
     /// ```

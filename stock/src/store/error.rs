@@ -114,6 +114,16 @@ impl StoreError {
         }
     }
 
+    /// Whether the database is down or busy, as opposed to a wrong login, certificate or path.
+    pub(crate) fn is_outage(&self) -> bool {
+        match self {
+            Self::Unavailable(error) | Self::ReadOnly(error) => {
+                problem(error).is_none() && file_access_advice(error).is_empty()
+            }
+            _ => self.code().status() == 503,
+        }
+    }
+
     /// The error for a server that has `read_only` set, but would let this user write.
     pub(super) fn read_only() -> Self {
         let reason = "the server is running with read_only = ON".to_owned();

@@ -204,11 +204,18 @@ async fn while_the_database_hangs_calls_time_out_and_a_retried_change_counts_onc
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn opening_is_retryable_while_the_database_is_down() {
+async fn opening_is_retryable_if_the_database_is_down_but_not_if_the_login_is_wrong() {
     let port = Port::draw().unwrap();
     let url = format!("mysql://shop@{}/shop", port.addr());
     let error = Inventory::builder(&url).open().await.unwrap_err();
     assert!(error.is_retryable(), "{error:?}");
+
+    let backend = Backend::mariadb().await;
+    let mut url: url::Url = backend.url.parse().unwrap();
+    url.set_password(Some("wrong")).unwrap();
+    let error = Inventory::builder(url.as_str()).open().await.unwrap_err();
+    assert!(error.to_string().contains("rejected the login"), "{error}");
+    assert!(!error.is_retryable());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -230,7 +237,7 @@ async fn a_rename_that_times_out_still_finishes_and_reaches_the_cache() {
     eventually(async || inventory.create("OLD", 5).await.is_ok()).await;
     let is_shown_as = async |sku: &str| {
         let levels = inventory.levels(["OLD"]).await;
-        levels.is_ok_and(|levels| levels[0].sku.as_ref().unwrap() == sku)
+        levels.is_ok_and(|levels| levels[0].sku.as_deref() == Some(sku))
     };
     eventually(async || is_shown_as("OLD").await).await;
 

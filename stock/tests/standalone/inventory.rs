@@ -141,3 +141,19 @@ async fn every_call_to_a_closed_inventory_says_so_and_is_not_retryable() {
         assert_eq!((error.is_retryable(), error.retry_after()), (false, None));
     }
 }
+
+#[tokio::test]
+async fn a_wrong_path_is_not_retryable_and_its_error_names_the_cause() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("notes.txt"), "no database").unwrap();
+    for (path, cause) in [
+        ("missing/shop.db", "folder"),
+        ("notes.txt", "not a database"),
+    ] {
+        let url = format!("sqlite:{}", folder.path().join(path).display());
+        let error = Inventory::builder(&url).open().await.unwrap_err();
+        assert!(!error.is_retryable(), "{error}");
+        assert!(error.to_string().contains(cause), "{error}");
+        assert!(format!("{error:?}").starts_with("Error { code: NotReady, message: "));
+    }
+}

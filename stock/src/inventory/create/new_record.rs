@@ -85,6 +85,12 @@ impl<N: Into<RecordName> + Clone> From<&(N, u64)> for NewRecord {
     }
 }
 
+impl From<&Self> for NewRecord {
+    fn from(record: &Self) -> Self {
+        record.clone()
+    }
+}
+
 /// A checked [`NewRecord`].
 pub(super) struct CheckedNewRecord {
     pub(super) sku: Option<Sku>,

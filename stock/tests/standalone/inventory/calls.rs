@@ -167,7 +167,7 @@ async fn changes_waits_beyond_the_timeout_until_a_change_comes_or_its_wait_is_ov
     assert!(early.is_err(), "{early:?}");
     writer.create("TEE", 3).await.unwrap();
     let page = page.await.unwrap();
-    assert_eq!(page.items[0].sku.as_ref().unwrap(), "TEE");
+    assert_eq!(page.items[0].sku.as_deref(), Some("TEE"));
     assert_eq!(page.items[0].item.entry.after.stock(), 3);
 }
 

@@ -25,7 +25,7 @@ const MAX_QUOTED_CHARS: usize = 40;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ChangePage {
-    /// Up to 1,000 log entries. Those of one record are in the order of their versions.
+    /// Up to 1,000 log entries. The entries of a record are in the order of their versions.
     pub items: Vec<WithSku<LoggedEntry>>,
     /// The cursor to continue with, even if there are no items.
     pub next: ChangeCursor,

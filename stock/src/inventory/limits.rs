@@ -44,27 +44,34 @@ impl Inventory {
 
     /// Runs one step of a call. `sent` is the id of the request that the step sends, if it sends
     /// one. A timeout then leaves the outcome unknown.
-    pub(crate) async fn finish_by<T>(
+    pub(crate) fn finish_by<T>(
         &self,
         deadline: Instant,
         sent: Option<&RequestId>,
         work: impl Future<Output = Result<T, Error>>,
-    ) -> Result<T, Error> {
-        if self.instance.is_closed() {
-            return Err(ErrorKind::Closed.into());
+    ) -> impl Future<Output = Result<T, Error>> {
+        // Box the work at once. Each `async` layer around it would hold another copy of its large
+        // state, which is too much for the stack of a main thread.
+        let work = Box::pin(work);
+        async move {
+            if self.instance.is_closed() {
+                return Err(ErrorKind::Closed.into());
+            }
+            match (timeout_at(deadline, work).await, sent) {
+                (Ok(result), _) => result.map_err(|error| self.blame_closing(error)),
+                (Err(_), None) => Err(ErrorKind::Timeout.into()),
+                (Err(_), Some(id)) => Err(ErrorKind::StillRunning(id.clone()).into()),
+            }
         }
-        let error = match (timeout_at(deadline, work).await, sent) {
-            (Ok(Ok(value)), _) => return Ok(value),
-            (Ok(Err(error)), _) => error,
-            (Err(_), None) => ErrorKind::Timeout.into(),
-            (Err(_), Some(id)) => ErrorKind::StillRunning(id.clone()).into(),
-        };
-        // The parts of a closing instance report a full queue or a silent database. Name the real
-        // cause, unless that would hide an unknown outcome.
-        let may_be_applied = matches!(error.code(), Code::OutcomeUnknown | Code::Timeout);
-        if self.instance.is_closed() && error.is_retryable() && !may_be_applied {
-            return Err(ErrorKind::Closed.into());
+    }
+
+    /// The parts of a closing instance report a full queue or a silent database. Names the real
+    /// cause instead, unless that would hide an unknown outcome.
+    fn blame_closing(&self, error: Error) -> Error {
+        let is_unknown = error.code() == Code::OutcomeUnknown;
+        if self.instance.is_closed() && error.is_retryable() && !is_unknown {
+            return ErrorKind::Closed.into();
         }
-        Err(error)
+        error
     }
 }

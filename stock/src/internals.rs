@@ -3,6 +3,7 @@
 
 #![allow(
     missing_docs,
+    clippy::missing_errors_doc,
     reason = "each module mirrors the one that it is named after"
 )]
 
@@ -29,8 +30,8 @@ pub mod expiry {
 pub mod instance {
     use std::sync::Arc;
 
-    use crate::Inventory;
     pub use crate::instance::{Instance, Mode, lock_nodes};
+    use crate::{Error, Inventory, Page, PageSize, Selection, StockRecord, WithSku};
 
     pub fn instance_of(inventory: &Inventory) -> &Arc<Instance> {
         inventory.instance()
@@ -38,6 +39,15 @@ pub mod instance {
 
     pub fn inventory_owning(instance: Instance) -> Inventory {
         Inventory::owning(instance)
+    }
+
+    pub async fn list_without_timeout(
+        inventory: &Inventory,
+        selection: &Selection,
+        cursor: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<WithSku<StockRecord>>, Error> {
+        inventory.read_list(selection, cursor, size).await
     }
 }
 

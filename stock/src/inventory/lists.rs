@@ -136,7 +136,8 @@ impl Inventory {
             .await
     }
 
-    async fn read_list(
+    /// Like [`list`](Self::list), except that the timeout only ends the search for a page.
+    pub(crate) async fn read_list(
         &self,
         selection: &Selection,
         cursor: Option<u64>,

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use serde_json::{Value, json};
 use stock::Selection;
 use stock::internals::expiry::HoldExpiry;
-use stock::internals::instance::{Instance, Mode, inventory_owning};
+use stock::internals::instance::{Instance, Mode, inventory_owning, list_without_timeout};
 use stock::internals::settings::Settings;
 use stock::store::PageSize;
 
@@ -200,7 +200,7 @@ async fn running_out(jobs: &mut Jobs, client: &Client, settings: &Settings) {
         let mut found = Vec::new();
         let mut cursor = Some(0);
         while cursor.is_some() {
-            let page = hurried.list(&selection, cursor, PageSize::default());
+            let page = list_without_timeout(&hurried, &selection, cursor, PageSize::default());
             let page = jobs.run(&path, 6, page).await.unwrap();
             found.extend(page.items.iter().map(|it| it.item.key.variant_id.get()));
             cursor = page.next;
@@ -211,7 +211,7 @@ async fn running_out(jobs: &mut Jobs, client: &Client, settings: &Settings) {
     let mut found = Vec::new();
     let mut cursor = Some(100_000);
     while cursor.is_some_and(|cursor| cursor < 125_000) {
-        let page = hurried.list(&selection, cursor, PageSize::default());
+        let page = list_without_timeout(&hurried, &selection, cursor, PageSize::default());
         let page = jobs.run("a prefix", 1, page).await.unwrap();
         found.extend(page.items.iter().map(|it| it.item.key.variant_id.get()));
         cursor = page.next;

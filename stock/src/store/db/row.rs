@@ -2,10 +2,12 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use serde_json::Value;
 use sqlx::Row as _;
 use sqlx::mysql::MySqlRow;
 use sqlx::sqlite::SqliteRow;
 
+use super::sqlite::packed::PackedRow;
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::{Id, StockKey};
 use crate::store::StoreError;
@@ -14,6 +16,7 @@ use crate::store::StoreError;
 pub(in crate::store) enum Row {
     MySql(MySqlRow),
     Sqlite(SqliteRow),
+    Packed(PackedRow),
 }
 
 impl Row {
@@ -24,6 +27,7 @@ impl Row {
         match self {
             Self::MySql(row) => row.try_get(column),
             Self::Sqlite(row) => row.try_get(column),
+            Self::Packed(row) => row.get(column, Value::as_i64),
         }
     }
 
@@ -34,6 +38,7 @@ impl Row {
         match self {
             Self::MySql(row) => row.try_get(column),
             Self::Sqlite(row) => row.try_get(column),
+            Self::Packed(row) => row.get(column, |cell| cell.as_str().map(str::to_owned)),
         }
     }
 

@@ -1,6 +1,7 @@
 //! A SQLite file: the embedded default, with the same guarantees on one machine.
 
 mod checkpoint;
+pub(super) mod packed;
 
 use std::io;
 use std::path::Path;

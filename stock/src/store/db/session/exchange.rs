@@ -10,6 +10,7 @@ use crate::store::StoreError;
 use crate::store::conflict::ConflictCause;
 use crate::store::db::literals::inline_values;
 use crate::store::db::row::Row;
+use crate::store::db::sqlite::packed::PackedQuery;
 use crate::store::db::statement::{Statement, Value};
 use crate::store::db::{DATABASE_RESPONSE_TIMEOUT, with_timeout};
 
@@ -23,9 +24,6 @@ pub(in crate::store) struct Response {
     /// The number of rows that a write matched.
     pub(in crate::store) written: u64,
 }
-
-/// The rows of statements, each followed by the number of rows that it has written.
-type ResultStream<'a> = BoxStream<'a, Result<Either<u64, Row>, sqlx::Error>>;
 
 /// Sends statements with their values inlined, combining as many as fit into each round trip.
 /// `prelude` is sent first and `ending` last, and their responses are discarded.
@@ -51,7 +49,7 @@ pub(super) async fn send_inlined(
     let skipped = prelude.map_or(0, |prelude| prelude.split(';').count());
     let mut responses = Vec::with_capacity(skipped + statements.len());
     for text in texts {
-        let results = mysql_results(connection.fetch_many(AssertSqlSafe(text)));
+        let results = connection.fetch_many(AssertSqlSafe(text));
         let received = receive_responses(results, &mut responses).await;
         // Check the counts of written rows before returning an error from the server. Too few rows
         // mean that another transaction has changed a row since it was read. Report that conflict,
@@ -73,7 +71,7 @@ pub(super) async fn send_prepared_mysql(
 ) -> Result<Vec<Response>, StoreError> {
     let mut responses = Vec::with_capacity(statements.len());
     for Statement { sql, values, .. } in statements {
-        let results = mysql_results(connection.fetch_many(bind_values(sql.mysql, values)));
+        let results = connection.fetch_many(bind_values(sql.mysql, values));
         receive_responses(results, &mut responses).await?;
     }
     Ok(responses)
@@ -85,36 +83,49 @@ pub(super) async fn send_prepared_sqlite(
     statements: &[Statement<'_>],
 ) -> Result<Vec<Response>, StoreError> {
     let mut responses = Vec::with_capacity(statements.len());
-    for Statement { sql, values, .. } in statements {
-        let results = connection
-            .fetch_many(bind_values(sql.sqlite, values))
-            .map_ok(|result| result.map_either(|done| done.rows_affected(), Row::Sqlite));
-        receive_responses(Box::pin(results), &mut responses).await?;
+    for statement in statements {
+        let response = send_to_sqlite(connection, statement);
+        responses.push(with_timeout(DATABASE_RESPONSE_TIMEOUT, response).await?);
         check_written_row_counts(statements, &responses)?;
     }
     Ok(responses)
 }
 
-fn mysql_results(
-    results: BoxStream<'_, Result<Either<MySqlQueryResult, MySqlRow>, sqlx::Error>>,
-) -> ResultStream<'_> {
-    Box::pin(results.map_ok(|result| result.map_either(|done| done.rows_affected(), Row::MySql)))
+async fn send_to_sqlite(
+    connection: &mut SqliteConnection,
+    Statement { sql, values, .. }: &Statement<'_>,
+) -> sqlx::Result<Response> {
+    let mut response = Response::default();
+    if sql.sqlite.starts_with("SELECT") {
+        let query = PackedQuery::of(sql.sqlite, connection).await?;
+        // Fetch to the end, because the statement keeps its snapshot until then.
+        for row in connection
+            .fetch_all(bind_values(&query.text, values))
+            .await?
+        {
+            response.rows.extend(query.unpack(&row)?.map(Row::Packed));
+        }
+    } else {
+        let done = connection.execute(bind_values(sql.sqlite, values)).await?;
+        response.written = done.rows_affected();
+    }
+    Ok(response)
 }
 
 /// Adds the response of each statement that has succeeded.
 async fn receive_responses(
-    mut results: ResultStream<'_>,
+    mut results: BoxStream<'_, sqlx::Result<Either<MySqlQueryResult, MySqlRow>>>,
     responses: &mut Vec<Response>,
 ) -> Result<(), sqlx::Error> {
     with_timeout(DATABASE_RESPONSE_TIMEOUT, async {
         let mut rows = Vec::new();
         while let Some(result) = results.try_next().await? {
             match result {
-                Either::Right(row) => rows.push(row),
-                Either::Left(written) => {
-                    let rows = std::mem::take(&mut rows);
-                    responses.push(Response { rows, written });
-                }
+                Either::Right(row) => rows.push(Row::MySql(row)),
+                Either::Left(done) => responses.push(Response {
+                    rows: std::mem::take(&mut rows),
+                    written: done.rows_affected(),
+                }),
             }
         }
         Ok(())

@@ -132,11 +132,7 @@ impl Engine {
         if let Err(invalid) = jobs.iter().try_for_each(|job| job.request.check()) {
             return vec![Err(invalid.into()); jobs.len()];
         }
-        let lock_wait = if self.store().has_several_write_connections() {
-            RowLockWait::Medium
-        } else {
-            RowLockWait::Short
-        };
+        let lock_wait = self.store().background_lock_wait();
         let outcomes = self.runner.run(&jobs, lock_wait, &Leases::new()).await;
         outcomes
             .into_iter()

@@ -77,6 +77,7 @@ pub mod store {
     pub use crate::store::db::url::{DatabaseUrl, MySqlUrl, SqliteUrl};
     pub use crate::store::error::StoreError;
     pub use crate::store::lock_nodes::LockNodes;
+    pub use crate::store::pruning::PruningPage;
     pub use crate::store::records::RowLockWait;
     pub use crate::store::transaction::Transaction;
     pub use crate::store::{MAX_PAGE, PageSize};

@@ -69,7 +69,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
         Box::pin(without_details(run_order(self, order)))
     }
 
-    /// Runs background jobs that share a record, in one transaction where the repository can.
+    /// Runs background jobs in one transaction where the repository can.
     /// Returns their results in the same order.
     fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
         let results = stream::iter(jobs).map(|job| self.run(job));

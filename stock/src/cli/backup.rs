@@ -4,12 +4,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Args;
+use indicatif::DecimalBytes;
 
 use super::admin::clear_shared_cache;
 use super::on_heap;
-use super::output::print_line;
+use super::output::{print_line, spinner};
 use super::signals::{Signals, unless_interrupted};
 use crate::settings::{Settings, SettingsError, file_parser};
+use crate::store::backup::BackupStep;
 use crate::store::url::{SqliteUrl, shown_path};
 use crate::store::{self, DatabaseUrl, backup};
 
@@ -46,7 +48,7 @@ impl Backup {
         let file = self.file.display();
         let records = unless_interrupted(
             &mut Signals::listen()?,
-            backup::write_backup(&path, &self.file),
+            backup::write_backup(&path, &self.file, show_progress()),
         )
         .await
         .with_context(|| format!("cannot back up {database} to {file}"))?;
@@ -62,7 +64,8 @@ impl Restore {
         let path = sqlite_file(&self.settings)?;
         let database = shown_path(&path);
         let file = self.file.display();
-        let restore = on_heap(|| backup::restore(&self.file, &path, mark_as_restored));
+        let restore =
+            on_heap(|| backup::restore(&self.file, &path, show_progress(), mark_as_restored));
         let restored = unless_interrupted(&mut Signals::listen()?, restore)
             .await
             .with_context(|| format!("cannot restore {database} from {file}"))?;
@@ -92,6 +95,17 @@ impl Restore {
              payment notifications until you have resent the lost requests (see docs/backup.md)",
         )?;
         print_line("before you start an instance, run `stock check`")
+    }
+}
+
+/// Returns a function that shows each step on a terminal, until it is dropped.
+fn show_progress() -> impl Fn(BackupStep) {
+    let spinner = spinner("copying");
+    move |step| match step {
+        BackupStep::Copying { bytes } => {
+            spinner.set_message(format!("copying: {}", DecimalBytes(bytes)));
+        }
+        BackupStep::Verifying => spinner.set_message("verifying the copy"),
     }
 }
 

@@ -6,9 +6,10 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
+use indicatif::HumanCount;
 
 use super::admin::open_existing_store;
-use super::output::{eprint_line, print_line};
+use super::output::{eprint_line, print_line, spinner};
 use super::show_only_settings;
 use crate::settings::{Settings, SettingsError};
 use crate::store::pruning::{MAX_CLOCK_DIFFERENCE, earlier_clock_time};
@@ -60,16 +61,23 @@ impl Logs {
             confirm_minutes_on_terminal(minutes)?;
         }
         let (url, store) = open_existing_store(settings).await?;
-        let pruned = match *before {
+        let before = match *before {
             Cutoff::Time(time) => {
                 let now = store
                     .database_time()
                     .await
                     .with_context(|| url.to_string())?;
                 ensure_past(time, now)?;
-                prune_before(&store, time, earlier_clock_time(now)).await
+                time_unless_in_future(time, earlier_clock_time(now))
             }
-            Cutoff::Age { age, .. } => store.prune_older_than(age).await,
+            Cutoff::Age { age, .. } => {
+                let time = store.time_at_age(age).await;
+                Some(time.with_context(|| url.to_string())?)
+            }
+        };
+        let pruned = match before {
+            Some(before) => prune_with_progress(&store, before).await,
+            None => Ok((0, 0)),
         };
         let (removed, holds) = pruned.with_context(|| url.to_string())?;
         store.close().await;
@@ -134,18 +142,25 @@ fn confirm_minutes_on_terminal(minutes: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prunes up to `time`, or not at all if that is in the future. Pruning up to `now` instead would
-/// delete the whole log.
-async fn prune_before(
-    store: &Store,
-    time: SystemTime,
-    now: SystemTime,
-) -> Result<(u64, u64), StoreError> {
+/// Returns the time up to which to prune, or `None` if `time` is in the future. Pruning up to `now`
+/// instead would delete the whole log.
+fn time_unless_in_future(time: SystemTime, now: SystemTime) -> Option<SystemTime> {
     if time > now + MAX_CLOCK_DIFFERENCE {
         tracing::warn!("--before is in the future by this machine's clock, so nothing is pruned");
-        return Ok((0, 0));
+        return None;
     }
-    store.prune(time.min(now)).await
+    Some(time.min(now))
+}
+
+async fn prune_with_progress(store: &Store, before: SystemTime) -> Result<(u64, u64), StoreError> {
+    let spinner = spinner("pruning");
+    let progress = |logs, holds| {
+        let (logs, holds) = (HumanCount(logs), HumanCount(holds));
+        spinner.set_message(format!(
+            "pruning: {logs} log entries and {holds} closed holds removed"
+        ));
+    };
+    store.prune(before, progress).await
 }
 
 /// Rejects a time in the future, which would delete even the newest request ids. A small difference

@@ -17,7 +17,7 @@ use crate::redis_owner::Purpose;
 use crate::repository::Resident;
 use crate::repository::resident::Reconciliation;
 use crate::settings::{RepositoryKind, Settings};
-use crate::store::PageSize;
+use crate::store::{MAX_PAGE, PageSize};
 
 /// The prefixes of the settings that these commands use.
 pub(super) const SHOWN_FLAG_PREFIXES: &[&str] =
@@ -25,6 +25,9 @@ pub(super) const SHOWN_FLAG_PREFIXES: &[&str] =
 
 /// How long to wait for the remaining orders to be written from Redis to the database.
 const WRITE_BACK_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How many records share their round trips.
+const RECORDS_PER_BATCH: usize = 500;
 
 /// Lists resident records where Redis and the database disagree (STOCK_REPOSITORY=resident).
 ///
@@ -129,11 +132,11 @@ async fn compare_redis_with_database(instance: &Instance) -> anyhow::Result<Comp
     let resident = resident_repository(instance)?;
     resident.wait_for_write_back(WRITE_BACK_TIMEOUT).await?;
     let mut comparison = Comparison::default();
-    for record in all_residents(instance).await? {
-        // Skip a record that has left Redis since the list was read.
-        let Some(state) = resident.reconcile(record.key).await? else {
-            continue;
-        };
+    let mut states = Vec::new();
+    for keys in resident_keys(instance).await?.chunks(RECORDS_PER_BATCH) {
+        states.extend(resident.reconcile(keys).await?);
+    }
+    for state in states {
         if state.agrees() {
             comparison.agree += 1;
         } else {
@@ -203,22 +206,18 @@ fn describe_difference(state: &Reconciliation) -> String {
 /// Releases these records, or all if none is named.
 async fn release(instance: &Instance, named: &[StockKey], force: bool) -> anyhow::Result<ExitCode> {
     let resident = resident_repository(instance)?;
-    let mut keys = named.to_vec();
-    if keys.is_empty() {
-        keys.extend(
-            all_residents(instance)
-                .await?
-                .iter()
-                .map(|record| record.key),
-        );
-    }
+    let keys = match named {
+        [] => resident_keys(instance).await?,
+        named => named.to_vec(),
+    };
     if !force {
         ensure_resident_in_this_redis(resident, &keys).await?;
     }
     let mut released = 0;
-    for key in keys {
-        let was_resident = resident.release(key).await;
-        released += u64::from(was_resident.with_context(|| key.to_string())?);
+    for keys in keys.chunks(RECORDS_PER_BATCH) {
+        let result = resident.release(keys).await;
+        released +=
+            result.with_context(|| format!("stopped after releasing {released} records"))?;
     }
     print_line(format_args!("{released} records released"))?;
     Ok(ExitCode::SUCCESS)
@@ -230,16 +229,21 @@ async fn ensure_resident_in_this_redis(
     resident: &Resident,
     keys: &[StockKey],
 ) -> anyhow::Result<()> {
-    for &key in keys {
-        let is_elsewhere = resident.is_resident_elsewhere_or_lost(key).await;
-        anyhow::ensure!(
-            !is_elsewhere.with_context(|| key.to_string())?,
-            "nothing was released: {key} is resident, but this Redis does not have it, so its \
-             waiting orders would be lost. Use the REDIS_HOST, REDIS_PORT and REDIS_DB of the \
-             instances. If their Redis has lost its data, add --force"
-        );
+    for keys in keys.chunks(RECORDS_PER_BATCH) {
+        if let Some(key) = resident.find_resident_elsewhere_or_lost(keys).await? {
+            anyhow::bail!(
+                "nothing was released: {key} is resident, but this Redis does not have it, so its \
+                 waiting orders would be lost. Use the REDIS_HOST, REDIS_PORT and REDIS_DB of the \
+                 instances. If their Redis has lost its data, add --force"
+            );
+        }
     }
     Ok(())
+}
+
+async fn resident_keys(instance: &Instance) -> anyhow::Result<Vec<StockKey>> {
+    let records = all_residents(instance).await?;
+    Ok(records.iter().map(|record| record.key).collect())
 }
 
 /// Reads all resident records from the database.
@@ -249,7 +253,7 @@ async fn all_residents(instance: &Instance) -> anyhow::Result<Vec<StockRecord>> 
     loop {
         let page = instance
             .store()
-            .residents(after, PageSize::default())
+            .residents(after, PageSize::clamped(MAX_PAGE))
             .await?;
         records.extend(page.items.iter().map(|row| row.record));
         after = page.next;

@@ -91,12 +91,8 @@ impl RowWaiter {
         if may_wait && let Some(&key) = stuck.choose(&mut rand::rng()) {
             let store = self.store.clone();
             self.task.spawn(async move {
-                let mut transaction = store.begin().await.ok()?;
-                let rows = transaction
-                    .try_lock_rows_within(&[key], RowLockWait::Medium)
-                    .await;
-                transaction.rollback().await;
-                rows.ok()?.map(|_| key)
+                let is_free = store.wait_for_row(key, RowLockWait::Medium).await.ok()?;
+                is_free.then_some(key)
             });
         }
     }

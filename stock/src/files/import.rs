@@ -10,6 +10,7 @@
 
 mod absent;
 mod again;
+mod applied_counts;
 mod batches;
 mod claims;
 mod control_total;
@@ -30,8 +31,7 @@ mod writer;
 
 use std::slice::Chunks;
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-
+use self::applied_counts::AppliedCounts;
 use self::batches::{BatchReader, ResolvedRow};
 pub(crate) use self::control_total::ControlTotal;
 use self::control_total::listed_units;
@@ -44,9 +44,6 @@ use super::read::rows::RowEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::request::MAX_CHANGES;
 use crate::inventory::{Error, Inventory};
-
-/// How many rows may read the log of their record at once.
-const MAX_CONCURRENT_LOG_READS: usize = 8;
 
 /// An import in progress.
 #[derive(Debug)]
@@ -136,18 +133,15 @@ impl<'a> Import<'a> {
 
     async fn plan_rows(&self, entries: Vec<RowEntry<ResolvedRow>>) -> Result<BatchReport, Error> {
         let rows = Vec::from_iter(entries.into_iter().map(|entry| self.check_row(entry)));
-        let units_of = |row: &CheckedRow| match row {
-            CheckedRow::Valid(resolved) => listed_units(resolved),
-            CheckedRow::Skipped(_) => 0,
-        };
-        let listed_units = rows.iter().map(units_of).sum();
-        let outcomes = stream::iter(rows).map(|row| self.plan_row(row));
-        let outcomes: Vec<_> = outcomes
-            .buffered(MAX_CONCURRENT_LOG_READS)
-            .try_collect()
-            .await?;
+        let valid = Vec::from_iter(rows.iter().filter_map(|row| match row {
+            CheckedRow::Valid(resolved) => Some(&**resolved),
+            CheckedRow::Skipped(_) => None,
+        }));
+        let listed_units = valid.iter().copied().map(listed_units).sum();
+        let counts = AppliedCounts::read(self.inventory.instance().store(), &valid).await?;
+        let outcomes = rows.into_iter().map(|row| self.plan_row(row, &counts));
         Ok(BatchReport {
-            outcomes,
+            outcomes: outcomes.collect::<Result<_, _>>()?,
             last_line: self.last_line,
             listed_units,
         })
@@ -179,7 +173,7 @@ impl<'a> Import<'a> {
         CheckedRow::Valid(Box::new(resolved))
     }
 
-    async fn plan_row(&self, row: CheckedRow) -> Result<RowOutcome, Error> {
+    fn plan_row(&self, row: CheckedRow, counts: &AppliedCounts) -> Result<RowOutcome, Error> {
         let mut resolved = match row {
             CheckedRow::Valid(resolved) => *resolved,
             CheckedRow::Skipped(outcome) => return Ok(outcome),
@@ -208,6 +202,6 @@ impl<'a> Import<'a> {
                 cause,
             )));
         }
-        plan::decide_row_outcome(self.inventory, self.file, resolved).await
+        plan::decide_row_outcome(counts, self.file, resolved)
     }
 }

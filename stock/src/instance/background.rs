@@ -115,7 +115,11 @@ async fn prune_periodically(store: Arc<Store>, retention: Option<Duration>) {
 }
 
 async fn prune_log_and_closed_holds(store: &Store, retention: Duration) {
-    match store.prune_older_than(retention).await {
+    let pruned = async {
+        let before = store.time_at_age(retention).await?;
+        store.prune(before, |_, _| {}).await
+    };
+    match pruned.await {
         Ok((0, 0)) => {}
         Ok((logs, holds)) => {
             tracing::info!(logs, holds, "old log entries and closed holds were removed");

@@ -145,6 +145,7 @@ impl Inventory {
     ) -> Result<Page<WithSku<StockRecord>>, Error> {
         let warehouse_id = selection.warehouse_id.map(Id::new).transpose()?;
         let filter = match &selection.criterion {
+            Criterion::AvailableBelow(units) if *units > MAX_INTEGER => Filter::All,
             Criterion::AvailableBelow(units) => Filter::AvailableBelow(*units),
             Criterion::Variant(id) => Filter::Variant(Id::new(*id)?),
             Criterion::Product(id) => Filter::Product(Id::new(*id)?),

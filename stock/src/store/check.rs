@@ -15,7 +15,7 @@ use anyhow::ensure;
 
 use self::snapshot::{HOLDS_TABLE, LOG_TABLE, RECORDS_TABLE, ScannedTable, Snapshot};
 use self::tally::{RecordRow, RecordTally};
-use super::{Store, StoreError};
+use super::{MAX_PAGE, Store, StoreError};
 
 pub(crate) use self::snapshot::Variant;
 pub(crate) use self::tally::Difference;
@@ -126,18 +126,23 @@ impl<R: FnMut(CheckEvent) -> anyhow::Result<()>> Checker<R> {
     }
 
     async fn report_differences(&mut self, window: &TallyWindow) -> anyhow::Result<()> {
+        let mut differing = Vec::new();
         for tally in window.tallies() {
             self.summary.records += 1;
             self.summary.entries += tally.entries;
             self.summary.open_holds += tally.open_holds;
-            let differences = tally.differences();
-            if !differences.is_empty() {
+            if !tally.differences().is_empty() {
                 self.summary.differing += 1;
-                let variant = self.snapshot.read_variant(tally.key.variant_id).await?;
+                differing.push(tally);
+            }
+        }
+        for tallies in differing.chunks(MAX_PAGE as usize) {
+            let ids = Vec::from_iter(tallies.iter().map(|tally| tally.key.variant_id));
+            for (tally, variant) in tallies.iter().zip(self.snapshot.read_variants(&ids).await?) {
                 (self.report)(CheckEvent::Differs {
                     variant,
                     warehouse_id: tally.key.warehouse_id,
-                    differences,
+                    differences: tally.differences(),
                 })?;
             }
         }
@@ -148,8 +153,9 @@ impl<R: FnMut(CheckEvent) -> anyhow::Result<()>> Checker<R> {
         let mut next = Some(0);
         while let Some(start) = next {
             let page = self.snapshot.variants_with_several_products(start).await?;
-            for (variant_id, ids) in page.items {
-                let variant = self.snapshot.read_variant(variant_id).await?;
+            let (variant_ids, products): (Vec<_>, Vec<_>) = page.items.into_iter().unzip();
+            let variants = self.snapshot.read_variants(&variant_ids).await?;
+            for (variant, ids) in variants.into_iter().zip(products) {
                 (self.report)(CheckEvent::SeveralProducts { variant, ids })?;
             }
             next = page.next;

@@ -18,7 +18,7 @@ use super::db::sqlite;
 use super::db::statement::Statement;
 use super::shared_query::SharedQuery;
 use super::watermark::LogWatermark;
-use super::{DatabaseUrl, Page, PageSize, StoreError, Transaction};
+use super::{DatabaseUrl, Page, PageSize, RowLockWait, StoreError, Transaction};
 use crate::domain::hold::Hold;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::Audit;
@@ -159,6 +159,16 @@ impl Store {
         self.max_write_connections() > 1
     }
 
+    /// How long background work waits for a locked row. With a single connection, all clients wait
+    /// too.
+    pub(crate) fn background_lock_wait(&self) -> RowLockWait {
+        if self.has_several_write_connections() {
+            RowLockWait::Medium
+        } else {
+            RowLockWait::Short
+        }
+    }
+
     /// How many transactions can be open at once.
     pub(crate) fn max_write_connections(&self) -> usize {
         self.transactions.connection_limit()
@@ -168,7 +178,7 @@ impl Store {
     pub(super) async fn query_rows<T>(
         &self,
         statement: Statement<'_>,
-        read: fn(&Row) -> Result<T, StoreError>,
+        read: impl Fn(&Row) -> Result<T, StoreError>,
     ) -> Result<Vec<T>, StoreError> {
         let mut session = self.reads.acquire_session().await?;
         let found = session.fetch_all(statement).await?;

@@ -36,7 +36,8 @@ macro_rules! select_hold_rows {
     };
 }
 
-mod lists;
+pub(super) mod lists;
+pub(super) mod locked;
 mod pruning;
 pub(super) mod search;
 pub(super) mod writes;

@@ -54,6 +54,8 @@ impl<T> Page<T> {
 /// Selects which records a list contains.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Filter {
+    /// All of them.
+    All,
     /// Those with fewer available units than this.
     AvailableBelow(u64),
     /// Those of a variant, in all warehouses.

@@ -1,15 +1,18 @@
 //! Removes old log entries and closed holds, page by page.
 
-use std::collections::HashMap;
-use std::time::{Duration, SystemTime};
+mod pages;
 
+use std::collections::HashMap;
+use std::time::{Duration, Instant, SystemTime};
+
+pub use self::pages::PruningPage;
 use super::db::row::Row;
 use super::db::session::Session;
 use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::feed::pruned::PruningLedger;
 use super::feed::{ChangeCursor, FeedHead};
 use super::records::writes::pruned_versions_statement;
-use super::{MAX_PAGE, PageSize, Store, StoreError, log};
+use super::{Store, StoreError, WritePace, log};
 use crate::domain::operation::StockKey;
 
 /// How far two clocks may differ before one of them is considered wrong.
@@ -47,23 +50,31 @@ impl Store {
     /// Removes all log entries from before this time, and all holds that were closed before it. The
     /// requests of these entries are forgotten: if one is retried, it is applied again.
     ///
-    /// Returns how many log entries and how many holds there were.
-    pub async fn prune(&self, before: SystemTime) -> Result<(u64, u64), StoreError> {
-        let size = PageSize::clamped(MAX_PAGE);
+    /// Returns how many log entries and how many holds there were. After each page, `progress` gets
+    /// these numbers so far.
+    pub async fn prune(
+        &self,
+        before: SystemTime,
+        progress: impl Fn(u64, u64),
+    ) -> Result<(u64, u64), StoreError> {
+        let (mut page, mut pace) = (PruningPage::first(self), WritePace::new(self));
         let mut logs = 0;
-        loop {
-            match self.prune_logs(before, size).await? {
-                0 => return Ok((logs, self.prune_holds(before, size).await?)),
-                removed => logs += removed,
-            }
+        while let removed @ 1.. = self.prune_logs(before, &mut page).await? {
+            logs += removed;
+            progress(logs, 0);
+            pace.pause_if_due().await;
         }
+        let holds = self.prune_holds(before, PruningPage::first(self), |holds| {
+            progress(logs, holds);
+        });
+        Ok((logs, holds.await?))
     }
 
-    /// Like [`prune`](Self::prune), for what has reached this age by both the database's clock and
-    /// this machine's.
-    pub(crate) async fn prune_older_than(&self, age: Duration) -> Result<(u64, u64), StoreError> {
+    /// Returns the time before which everything has reached this age, by both the database's clock
+    /// and this machine's.
+    pub(crate) async fn time_at_age(&self, age: Duration) -> Result<SystemTime, StoreError> {
         let before = earlier_clock_time(self.database_time().await?).checked_sub(age);
-        self.prune(before.unwrap_or(SystemTime::UNIX_EPOCH)).await
+        Ok(before.unwrap_or(SystemTime::UNIX_EPOCH))
     }
 
     /// Removes about a page of the oldest log entries, stopping at the first one that is not older
@@ -72,41 +83,89 @@ impl Store {
     ///
     /// Entries are always removed from the start of the log, so a record's remaining log has no
     /// gaps, even if the clock was changed.
-    pub async fn prune_logs(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
+    pub async fn prune_logs(
+        &self,
+        before: SystemTime,
+        page: &mut PruningPage,
+    ) -> Result<u64, StoreError> {
         let head = self
             .read_and_advance_feed_head(&FeedHead::default())
             .await?
             .decided;
-        let mut session = self.transactions.acquire_session().await?.begin().await?;
         // The change feed must know which log ids were pruned. On MySQL, a missing id may also just
         // be unused, so record the pruned ids in `PruningLedger`. SQLite uses every id, so all ids
         // below its oldest entry were pruned.
-        let ledger = if self.log_can_have_gaps() {
-            Some(PruningLedger::lock(&mut session, &head).await?)
+        if self.log_can_have_gaps() {
+            self.prune_logs_with_ledger(before, *page, &head).await
         } else {
-            None
-        };
-        let oldest = find_prunable_entries(&mut session, before, size, &head).await?;
+            self.prune_logs_without_ledger(before, page, &head).await
+        }
+    }
+
+    async fn prune_logs_with_ledger(
+        &self,
+        before: SystemTime,
+        page: PruningPage,
+        head: &ChangeCursor,
+    ) -> Result<u64, StoreError> {
+        let mut session = self.begin().await?.session;
+        let ledger = PruningLedger::lock(&mut session, head).await?;
+        let oldest = find_prunable_entries(&mut session, before, page, head).await?;
         if oldest.is_empty() {
             session.rollback().await?;
             return Ok(0);
         }
-        let versions = oldest
-            .iter()
-            .map(|old| (old.key, [old.stock_id, old.version]));
-        session
-            .execute(pruned_versions_statement(versions.collect()))
+        let ids = Vec::from_iter(oldest.iter().map(|old| old.id));
+        let deleted = delete_entries(&mut session, &oldest).await?;
+        ledger
+            .note_pruned(&mut session, head, &ids, deleted)
             .await?;
-        let ids: Vec<_> = oldest.iter().map(|old| old.id).collect();
-        let deleted = session.execute(log::delete_statement(&ids)).await?;
-        if let Some(ledger) = ledger {
-            ledger
-                .note_pruned(&mut session, &head, &ids, deleted)
-                .await?;
-        }
         session.commit().await?;
         Ok(oldest.len() as u64)
     }
+
+    /// Finds the entries before the transaction begins, because all other writers wait for it. That
+    /// is safe, because an entry never changes, and its id is never used again.
+    async fn prune_logs_without_ledger(
+        &self,
+        before: SystemTime,
+        page: &mut PruningPage,
+        head: &ChangeCursor,
+    ) -> Result<u64, StoreError> {
+        loop {
+            let mut reader = self.reads.acquire_session().await?;
+            let oldest = find_prunable_entries(&mut reader, before, *page, head).await?;
+            reader.return_to_pool();
+            if oldest.is_empty() {
+                return Ok(0);
+            }
+            let mut session = self.begin().await?.session;
+            let started = Instant::now();
+            let deleted = delete_entries(&mut session, &oldest).await?;
+            session.commit().await?;
+            // Otherwise another process has just pruned the same entries.
+            if deleted > 0 {
+                page.adapt(deleted, started.elapsed());
+                return Ok(deleted);
+            }
+        }
+    }
+}
+
+/// Deletes these entries, and notes in each record how far its log is pruned. Returns how many of
+/// them were still there.
+async fn delete_entries(
+    session: &mut Session,
+    entries: &[PruneCandidate],
+) -> Result<u64, StoreError> {
+    let versions = entries
+        .iter()
+        .map(|old| (old.key, [old.stock_id, old.version]));
+    session
+        .execute(pruned_versions_statement(versions.collect()))
+        .await?;
+    let ids = Vec::from_iter(entries.iter().map(|old| old.id));
+    session.execute(log::delete_statement(&ids)).await
 }
 
 /// Returns the database's current time or this machine's, whichever is earlier, and warns if they
@@ -155,10 +214,10 @@ impl PruneCandidate {
 async fn find_prunable_entries(
     session: &mut Session,
     before: SystemTime,
-    size: PageSize,
+    page: PruningPage,
     head: &ChangeCursor,
 ) -> Result<Vec<PruneCandidate>, StoreError> {
-    let page = u64::from(size.get());
+    let page = page.rows();
     let mut limit = page;
     loop {
         let found = session

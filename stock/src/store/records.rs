@@ -2,11 +2,13 @@
 //!
 //! SQLite locks the whole file for a writer, so its statements lock no rows.
 
-/// The columns of a whole row of `product_stocks AS s`.
+/// The columns of a whole row of `product_stocks AS s`, or with `public`, those of its record.
 macro_rules! record_columns {
+    (public) => {
+        "s.id, product_id, s.variant_id, s.warehouse_id, stock, available_stock, locked_stock, reserved_stock, version "
+    };
     () => {
-        "s.id, product_id, s.variant_id, s.warehouse_id, stock, available_stock, locked_stock, reserved_stock,
-            version, fence, held_locked, held_reserved, pruned_version, resident_epoch "
+        concat!(record_columns!(public), ", fence, held_locked, held_reserved, pruned_version, resident_epoch ")
     };
 }
 
@@ -35,6 +37,8 @@ macro_rules! select_by_keys {
     };
 }
 
+#[cfg(feature = "service")]
+pub(crate) mod import;
 mod lists;
 pub(super) mod writes;
 
@@ -206,15 +210,19 @@ pub(super) fn lock_statement(keys: &[StockKey], wait: RowLockWait) -> Statement<
     statements.for_keys(keys)
 }
 
+fn parse_record(row: &Row) -> Result<StockRecord, StoreError> {
+    Ok(StockRecord {
+        id: row.row_id()?,
+        product_id: row.id("product_id")?,
+        key: row.key()?,
+        levels: row.levels(["stock", "available_stock", "locked_stock", "reserved_stock"])?,
+        version: row.unsigned("version")?,
+    })
+}
+
 pub(super) fn parse_stock_row(row: &Row) -> Result<StockRow, StoreError> {
     Ok(StockRow {
-        record: StockRecord {
-            id: row.row_id()?,
-            product_id: row.id("product_id")?,
-            key: row.key()?,
-            levels: row.levels(["stock", "available_stock", "locked_stock", "reserved_stock"])?,
-            version: row.unsigned("version")?,
-        },
+        record: parse_record(row)?,
         fence: row.unsigned("fence")?,
         held: Held {
             locked: row.unsigned("held_locked")?,

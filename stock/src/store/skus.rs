@@ -132,9 +132,7 @@ impl Store {
             return Ok(Vec::new());
         }
         let read = |variant_ids: Vec<Id>| async move {
-            let variant_ids = sorted_distinct(variant_ids.iter().map(|id| [id.get()]));
-            let statement =
-                Statement::new(&SELECT_BINDINGS_OF_VARIANTS, []).bind_rows_as_json(variant_ids);
+            let statement = select_by_variants(variant_ids.iter().map(|id| id.get()));
             let found = self.query_rows(statement, parse_binding).await?.into_iter();
             Ok(found.map(|binding| (binding.variant_id, binding)).collect())
         };
@@ -195,6 +193,12 @@ impl Transaction {
         }
         Err(ConflictCause::CreatedMeanwhile.into())
     }
+}
+
+/// A statement that finds the bindings of these variants.
+pub(super) fn select_by_variants(variant_ids: impl Iterator<Item = u64>) -> Statement<'static> {
+    let variant_ids = sorted_distinct(variant_ids.map(|id| [id]));
+    Statement::new(&SELECT_BINDINGS_OF_VARIANTS, []).bind_rows_as_json(variant_ids)
 }
 
 /// A statement that inserts these bindings, if there are any.

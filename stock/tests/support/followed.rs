@@ -98,7 +98,7 @@ impl Followed {
     /// Prunes the whole log. Returns how many entries it had.
     pub(crate) async fn prune_all(&self) -> u64 {
         let later = SystemTime::now() + Duration::from_secs(3_600);
-        self.backend.store.prune(later).await.unwrap().0
+        self.backend.store.prune(later, |_, _| {}).await.unwrap().0
     }
 
     /// A transaction that has made this many changes of record 1, and is not committed yet.

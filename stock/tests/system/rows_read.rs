@@ -65,7 +65,9 @@ async fn check(tables: Tables) {
     till(&mut jobs, &client).await;
 
     let store = jobs.tables.backend.store.clone();
-    let pruned = jobs.run("pruning", 3, store.prune(in_2021())).await;
+    let pruned = jobs
+        .run("pruning", 3, store.prune(in_2021(), |_, _| {}))
+        .await;
     assert_eq!(pruned.unwrap(), (100, 100));
     assert_eq!(jobs.wasteful, Vec::<String>::new());
     if !jobs.tables.is_file() {
@@ -81,7 +83,12 @@ fn in_2021() -> SystemTime {
 async fn pruning_baskets(tables: &Tables) {
     const ENTRIES: u64 = 5_000;
     const ROWS_PER_ENTRY: u64 = 30;
-    tables.backend.store.prune(in_2021()).await.unwrap();
+    tables
+        .backend
+        .store
+        .prune(in_2021(), |_, _| {})
+        .await
+        .unwrap();
     for lines in [1, 700, 1_000] {
         let into_baskets = format!(
             "UPDATE product_stock_logs
@@ -91,7 +98,12 @@ async fn pruning_baskets(tables: &Tables) {
         );
         tables.backend.run_sql(&into_baskets).await;
         let before = tables.meter().await;
-        let (pruned, _) = tables.backend.store.prune(in_2021()).await.unwrap();
+        let (pruned, _) = tables
+            .backend
+            .store
+            .prune(in_2021(), |_, _| {})
+            .await
+            .unwrap();
         let read = tables.meter().await - before;
         println!("{read:>8} pruning {pruned} entries in baskets of {lines}");
         assert_eq!(pruned, ENTRIES);

@@ -18,9 +18,6 @@ use crate::store::DatabaseUrl;
 /// Listing more changes than this on a terminal would bury the problems.
 const MAX_CHANGES_ON_TERMINAL: u64 = 20;
 
-/// How many of the database's existing warehouses are listed in the advice.
-const MAX_LISTED_WAREHOUSES: usize = 20;
-
 /// The output of one import.
 #[derive(Debug)]
 pub(super) struct Screen<'a> {
@@ -226,7 +223,7 @@ fn warehouse_advice(survey: &FirstPassFindings) -> Option<String> {
     } else {
         // List the existing warehouses, and let the user choose the numbers. A guessed number could
         // overwrite the stock of another warehouse, or put the same units on sale twice.
-        let stored = survey.stored_warehouses.iter().take(MAX_LISTED_WAREHOUSES);
+        let stored = survey.stored_warehouses.iter();
         let stored: Vec<_> = stored.map(ToString::to_string).collect();
         format!(
             "The database has records in warehouse {}. Give each location its existing number, or \

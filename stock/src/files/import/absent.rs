@@ -6,11 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::batches::Listing;
 use super::objections::{Objection, Objections};
 use crate::domain::operation::{Id, StockKey};
-use crate::domain::record::StockRecord;
-use crate::domain::sku::WithSku;
 use crate::files::read::file::StockFile;
-use crate::files::read::options::Doubt;
+use crate::files::read::options::{Absent, Doubt, Options};
 use crate::files::read::rows::RecordName;
+use crate::inventory::{Error, Inventory};
 
 /// The records with available units, compared with the file.
 #[derive(Debug, Default)]
@@ -26,12 +25,33 @@ pub(crate) struct AbsentRecords {
 }
 
 impl AbsentRecords {
-    /// The records of the `listing` must be sorted.
-    pub(super) fn add(&mut self, record: &WithSku<StockRecord>, listing: &Listing) {
-        let key = record.item.key;
-        if record.item.levels.available() == 0 {
-            return;
+    /// Compares the records that have available units with what the file lists.
+    pub(super) async fn find(
+        inventory: &Inventory,
+        listing: &mut Listing,
+        options: &Options,
+    ) -> Result<Self, Error> {
+        let mut absent = Self::default();
+        if listing.warehouses.is_empty() && options.absent == Absent::Keep {
+            return Ok(absent);
         }
+        listing.records.sort_unstable();
+        let mut next = Some(0);
+        while let Some(cursor) = next {
+            let page = inventory.instance().store().stocked_records(cursor).await?;
+            for key in page.items {
+                absent.add(key, listing);
+            }
+            next = page.next;
+        }
+        let first = Vec::from_iter(absent.keys.first().copied());
+        let first = inventory.with_skus(first, |key| *key).await?.pop();
+        absent.first = first.map(|first| RecordName::of(first.item, first.sku).to_string());
+        Ok(absent)
+    }
+
+    /// The records of the `listing` must be sorted.
+    fn add(&mut self, key: StockKey, listing: &Listing) {
         *self.warehouses.entry(key.warehouse_id).or_default() += 1;
         let is_listed = listing.records.binary_search(&key).is_ok();
         if is_listed || !listing.warehouses.contains(&key.warehouse_id) {
@@ -41,8 +61,6 @@ impl AbsentRecords {
             self.lines_without_quantity.push(line);
         } else {
             self.keys.push(key);
-            self.first
-                .get_or_insert_with(|| RecordName::of(record).to_string());
         }
     }
 

@@ -166,14 +166,24 @@ impl<'a> StoredBatchData<'a> {
         names: &[&RecordName],
         own: &'a OwnChanges,
     ) -> Result<Self, Error> {
-        let skus: Vec<_> = names.iter().filter_map(|name| name.sku.clone()).collect();
         let mut known = Self {
             own,
-            variants: inventory.variants_of(&skus).await?,
+            variants: HashMap::new(),
             skus: HashMap::new(),
             records: HashMap::new(),
             products: HashMap::new(),
         };
+        let skus = names
+            .iter()
+            .filter_map(|name| Some((name.sku.as_ref()?, name.warehouse_id)));
+        let store = inventory.instance().store();
+        let mut records = HashMap::with_capacity(names.len());
+        for found in store.look_up_skus(skus.collect()).await? {
+            known
+                .variants
+                .insert(found.sku.clone(), found.key.variant_id);
+            records.insert(found.key, found.record);
+        }
         let naming = names.iter().filter(|name| known.new_sku(name).is_some());
         let named = naming.filter_map(|name| name.variant_id);
         let named: Vec<_> = named
@@ -181,10 +191,17 @@ impl<'a> StoredBatchData<'a> {
             .collect();
         known.skus = inventory.skus_of(&named).await?;
         let keys = names.iter().filter_map(|name| known.keys(name).next());
-        let keys: Vec<_> = keys
-            .filter(|key| !own.created_records.contains(key))
-            .collect();
-        known.records = inventory.stored_records(&keys).await?;
+        let keys = Vec::from_iter(keys.filter(|key| !own.created_records.contains(key)));
+        let mut unread = Vec::new();
+        for key in keys {
+            match records.get(&key) {
+                Some(record) => known.records.extend(record.map(|record| (key, record))),
+                None => unread.push(key),
+            }
+        }
+        known
+            .records
+            .extend(inventory.stored_records(&unread).await?);
         Ok(known)
     }
 

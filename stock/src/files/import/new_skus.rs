@@ -6,6 +6,8 @@ use super::damaged_skus::{SkuComparisonKey, damaged_forms, normalized, parse_dat
 use super::objections::{Objection, Objections};
 use crate::domain::sku::Sku;
 use crate::files::read::sku_cell::is_sku_list;
+use crate::inventory::Error;
+use crate::store::Store;
 
 /// The new SKUs of a file.
 #[derive(Debug, Default)]
@@ -29,18 +31,30 @@ impl NewSkus {
         }
     }
 
-    /// Prepares the comparison with the stored SKUs.
-    pub(super) fn sort(&mut self) {
+    /// Objects to the new SKUs that resemble a stored one. This reads all stored SKUs, because the
+    /// database can only look up exact ones.
+    pub(super) async fn compare_with_stored_skus(
+        mut self,
+        store: &Store,
+        to: &mut Objections,
+    ) -> Result<(), Error> {
+        if self.texts.is_empty() {
+            return Ok(());
+        }
         self.texts.sort();
         self.dates.sort();
+        let mut next = Some(0);
+        while let Some(cursor) = next {
+            let page = store.current_skus(cursor).await?;
+            for binding in &page.items {
+                self.compare_with(&binding.sku, to);
+            }
+            next = page.next;
+        }
+        Ok(())
     }
 
-    /// Objects to the new SKUs that resemble this stored one. The comparison runs here because the
-    /// database can only look up exact SKUs.
-    pub(super) fn compare_with_stored_sku(&self, known: &Sku, to: &mut Objections) {
-        if self.texts.is_empty() {
-            return;
-        }
+    fn compare_with(&self, known: &Sku, to: &mut Objections) {
         for form in damaged_forms(known.as_str()) {
             let lines = match form {
                 SkuComparisonKey::Text(text) => self.texts.conflicting_lines(text, known),

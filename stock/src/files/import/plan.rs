@@ -2,9 +2,10 @@
 
 use std::fmt;
 
+use super::applied_counts::AppliedCounts;
 use super::batches::ResolvedRow;
 use super::own_changes::OwnChanges;
-use crate::domain::operation::{Id, Operation, Quantity, StockKey};
+use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::plural::count_of;
 use crate::domain::record::StockRecord;
 use crate::files::error::{RowProblem, Topic};
@@ -13,7 +14,6 @@ use crate::files::read::file::StockFile;
 use crate::files::read::options::BelowCommitted;
 use crate::files::read::rows::{RecordName, Row};
 use crate::inventory::{Error, Inventory};
-use crate::store::PageSize;
 
 /// What the import does with a row, or with a record that is absent from the file.
 #[derive(Debug)]
@@ -159,15 +159,15 @@ impl fmt::Display for RowPlan {
 }
 
 /// Decides a row's outcome by comparing it with its stored record.
-pub(super) async fn decide_row_outcome(
-    inventory: &Inventory,
+pub(super) fn decide_row_outcome(
+    counts: &AppliedCounts,
     file: &StockFile,
     resolved: ResolvedRow,
 ) -> Result<RowOutcome, Error> {
     let regroups = Regrouping::of(&resolved).filter(|_| file.options.regroup);
     let ResolvedRow { row, record, .. } = resolved;
     if let Some(record) = record
-        && let Some(problem) = find_refusal(inventory, file, &row, record).await?
+        && let Some(problem) = find_refusal(counts, file, &row, record)
     {
         return Ok(RowOutcome::Refused(problem));
     }
@@ -199,36 +199,28 @@ pub(super) async fn decide_row_outcome(
 
 /// Returns the reason why the database would reject the row's quantity, if there is one. The
 /// database checks again when the change is written.
-async fn find_refusal(
-    inventory: &Inventory,
+fn find_refusal(
+    counts: &AppliedCounts,
     file: &StockFile,
     row: &Row,
     record: StockRecord,
-) -> Result<Option<RowProblem>, Error> {
-    let Some(quantity) = row.quantity else {
-        return Ok(None);
-    };
+) -> Option<RowProblem> {
+    let quantity = row.quantity?;
     let columns = file.columns();
     let name = &row.name;
     let stock = record.levels.stock();
-    if let Some(expected) = row.expected.filter(|expected| expected.get() != stock) {
-        if stock == quantity.get()
-            && is_count_already_applied(inventory, record.key, expected).await?
-        {
-            return Ok(None);
+    if row.expected.is_some_and(|expected| expected.get() != stock) {
+        if counts.contains(row, record) {
+            return None;
         }
         let cause =
             format!("{name} now has a stock of {stock}: enter that here, and count it again");
-        return Ok(Some(row.problem_in_column(
-            columns,
-            ColumnRole::Expected,
-            cause,
-        )));
+        return Some(row.problem_in_column(columns, ColumnRole::Expected, cause));
     }
     let is_rejected = quantity.get() < units_in_open_orders(record)
         && file.options.below_committed == BelowCommitted::Refuse;
     let (locked, reserved) = (record.levels.locked(), record.levels.reserved());
-    Ok(is_rejected.then(|| below_open_orders_problem(row, columns, locked, reserved)))
+    is_rejected.then(|| below_open_orders_problem(row, columns, locked, reserved))
 }
 
 /// Explains that a row is refused because open orders hold more than its quantity.
@@ -249,25 +241,6 @@ pub(super) fn below_open_orders_problem(
 
 pub(super) fn units_in_open_orders(record: StockRecord) -> u64 {
     record.levels.locked() + record.levels.reserved()
-}
-
-/// Whether the count was already applied, meaning that the record's stock last changed when it was
-/// created or was reset from the `expected` stock. Otherwise a sale brought it to the counted
-/// number by coincidence, and the count is out of date.
-async fn is_count_already_applied(
-    inventory: &Inventory,
-    key: StockKey,
-    expected: Quantity,
-) -> Result<bool, Error> {
-    // Box this rare call, because every row's future would otherwise be large and slow to move.
-    let log = Box::pin(inventory.log(key, None, PageSize::default())).await?;
-    let mut entries = log.items.iter().map(|logged| &logged.item.entry);
-    let last =
-        entries.find(|entry| entry.version == 0 || entry.before.stock() != entry.after.stock());
-    Ok(last.is_some_and(|entry| {
-        entry.version == 0
-            || (entry.action == Operation::Reset && entry.before.stock() == expected.get())
-    }))
 }
 
 /// The removal of all available units of an absent record.
@@ -301,7 +274,7 @@ pub(super) async fn plan_removals(
     let records = inventory.with_skus(records, |record| record.key).await?;
     let removals = records.into_iter().map(|record| AbsentRecordRemoval {
         key: record.item.key,
-        name: RecordName::of(&record),
+        name: RecordName::of(record.item.key, record.sku),
         units: record.item.levels.available(),
         stock: record.item.levels.stock(),
     });

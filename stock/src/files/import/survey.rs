@@ -1,7 +1,5 @@
 //! The first pass of an import. It changes nothing, and finds every reason not to apply the file.
 
-use std::collections::BTreeSet;
-
 use super::absent::AbsentRecords;
 use super::again::{List, RepeatedListCheck};
 use super::batches::{BatchReader, Listing, ResolvedRow};
@@ -17,8 +15,10 @@ use crate::files::read::file::StockFile;
 use crate::files::read::options::Absent;
 use crate::files::read::reader::ReadSummary;
 use crate::files::read::rows::RowEntry;
-use crate::inventory::{Error, Inventory, Selection};
-use crate::store::{MAX_PAGE, PageSize};
+use crate::inventory::Inventory;
+
+/// How many of the database's warehouses the advice for a warehouse without a number lists.
+const MAX_LISTED_WAREHOUSES: u64 = 20;
 
 /// Whether a file may be applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,8 +45,8 @@ pub(crate) struct FirstPassFindings {
     /// The first line that keeps `--absent zero` from removing units, because it may be meant for
     /// one of the absent records, or shows that rows are missing.
     pub(crate) line_blocking_removals: Option<u64>,
-    /// The warehouses that have records.
-    pub(crate) stored_warehouses: BTreeSet<Id>,
+    /// The first warehouses that have records. Only read if the file has one without a number.
+    pub(crate) stored_warehouses: Vec<Id>,
     pub(crate) seen: ReadSummary,
 }
 
@@ -110,8 +110,16 @@ impl FirstPassFindings {
         let (seen, mut listing) = (batches.rows.seen, batches.listing.unwrap_or_default());
         let repeats = checks.repeats.compare(file, &mut objections);
         booked.check_other_warehouses(&seen.warehouses, &mut objections);
-        let (stored_warehouses, absent) =
-            compare_with_stock(inventory, &mut listing, checks.new_skus, &mut objections).await?;
+        let store = inventory.instance().store();
+        checks
+            .new_skus
+            .compare_with_stored_skus(store, &mut objections)
+            .await?;
+        let absent = AbsentRecords::find(inventory, &mut listing, options).await?;
+        let mut stored_warehouses = Vec::new();
+        if !seen.unnumbered.is_empty() {
+            stored_warehouses = store.first_warehouses(MAX_LISTED_WAREHOUSES).await?;
+        }
         let total = TotalsCheck::closing_total(&checks.totals, &mut objections);
         let closing_total = total.and_then(|(line, has_sum)| has_sum.then_some(line));
         let mut line_blocking_removals = None;
@@ -165,30 +173,4 @@ impl FirstPassFindings {
         let own = own.filter(|_| entry.content.is_ok());
         own.or_else(|| self.invalid.objection_to(entry.valid_row()?))
     }
-}
-
-/// Reads all records. Returns their warehouses, and those that the file leaves out.
-async fn compare_with_stock(
-    inventory: &Inventory,
-    listing: &mut Listing,
-    mut new_skus: NewSkus,
-    to: &mut Objections,
-) -> Result<(BTreeSet<Id>, AbsentRecords), Error> {
-    listing.records.sort_unstable();
-    new_skus.sort();
-    let (all, size) = (Selection::all(), PageSize::clamped(MAX_PAGE));
-    let (mut warehouses, mut absent) = (BTreeSet::new(), AbsentRecords::default());
-    let mut cursor = Some(0);
-    while cursor.is_some() {
-        let page = inventory.list(&all, cursor, size).await?;
-        for record in &page.items {
-            if let Some(sku) = &record.sku {
-                new_skus.compare_with_stored_sku(sku, to);
-            }
-            warehouses.insert(record.item.key.warehouse_id);
-            absent.add(record, listing);
-        }
-        cursor = page.next;
-    }
-    Ok((warehouses, absent))
 }

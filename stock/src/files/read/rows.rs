@@ -4,9 +4,9 @@ use std::fmt::{self, Display};
 
 use super::columns::{ColumnRole, Columns};
 use super::totals::{Label, Mark};
+use crate::domain::operation::StockKey;
 use crate::domain::operation::{Id, Quantity};
-use crate::domain::record::StockRecord;
-use crate::domain::sku::{Sku, WithSku};
+use crate::domain::sku::Sku;
 use crate::files::error::RowProblem;
 use crate::files::quoting::quoted;
 
@@ -148,11 +148,11 @@ impl RecordName {
         columns.cell_problem(line, columns.position(role), value, cause)
     }
 
-    pub(crate) fn of(record: &WithSku<StockRecord>) -> Self {
+    pub(crate) fn of(key: StockKey, sku: Option<Sku>) -> Self {
         Self {
-            sku: record.sku.clone(),
-            variant_id: Some(record.item.key.variant_id),
-            warehouse_id: record.item.key.warehouse_id,
+            sku,
+            variant_id: Some(key.variant_id),
+            warehouse_id: key.warehouse_id,
         }
     }
 }

@@ -90,7 +90,7 @@ impl TextRowReader {
     }
 
     fn read_quoted_row(&mut self, columns: Option<&Columns>) -> Result<TextRow, FileError> {
-        let mut row = match self.read_row_if_valid_in_style(QuoteStyle::Csv, usize::MAX)? {
+        let mut row = match self.read_row_if_valid_in_style(QuoteStyle::Csv, None)? {
             Some(row) => row,
             None => TextRow {
                 quote_issue: Some(QuoteIssue::Broken),
@@ -118,23 +118,27 @@ impl TextRowReader {
     }
 
     /// Reads the next row in the given style. Returns `None` if its quotes are broken, or are not
-    /// closed within `max_lines`.
+    /// closed in time.
     fn read_row_if_valid_in_style(
         &mut self,
         style: QuoteStyle,
-        max_lines: usize,
+        mut limit: Option<RepairLimit<'_>>,
     ) -> Result<Option<TextRow>, FileError> {
         let mut splitter = RowSplitter::new(self.delimiter, style);
         let mut length = 0;
-        for distance in 0..max_lines {
-            let Some(line) = self.lines.peek(distance)? else {
-                break;
-            };
+        let mut lines = 0;
+        while let Some(line) = self.lines.peek(lines)? {
             length += line.len() + 1;
+            lines += 1;
             match splitter.add_line(line) {
-                Ok(()) => return Ok(Some(self.finish_row(splitter, distance + 1))),
+                Ok(()) => return Ok(Some(self.finish_row(splitter, lines))),
                 Err(SplitError::Open) if length < MAX_ROW_BYTES => {}
                 Err(_) => break,
+            }
+            if let Some(limit) = &mut limit
+                && !limit.allows_line(lines, self)?
+            {
+                break;
             }
         }
         Ok(None)
@@ -167,14 +171,13 @@ impl TextRowReader {
         &mut self,
         columns: &Columns,
     ) -> Result<Option<TextRow>, FileError> {
-        let max_lines = self.max_lines_of_next_row(columns)?;
         let mut fitting = Vec::new();
         for style in [
             QuoteStyle::Backslash,
             QuoteStyle::Undoubled,
             QuoteStyle::Mixed,
         ] {
-            let row = self.read_row_if_valid_in_style(style, max_lines)?;
+            let row = self.read_row_if_valid_in_style(style, Some(RepairLimit::new(columns)))?;
             fitting.extend(row.filter(|row| columns.is_expected_cell_count(row.cells.len())));
         }
         let is_sure = |position: usize| {
@@ -184,23 +187,6 @@ impl TextRowReader {
         };
         let is_sure = columns.positions_in_use().all(is_sure);
         Ok(fitting.into_iter().next().filter(|_| is_sure))
-    }
-
-    /// Limits how many lines the next row can span: it must end before the second line that is a
-    /// complete row by itself.
-    fn max_lines_of_next_row(&mut self, columns: &Columns) -> Result<usize, FileError> {
-        let mut complete = 0;
-        for distance in 0..MAX_LINES_PER_REPAIRED_ROW {
-            let cells = self
-                .peek_line_as_row(distance, QuoteStyle::Mixed)?
-                .cells
-                .len();
-            complete += usize::from(columns.is_expected_cell_count(cells));
-            if complete == 2 || self.lines.peek(distance)?.is_none() {
-                return Ok(distance);
-            }
-        }
-        Ok(MAX_LINES_PER_REPAIRED_ROW)
     }
 
     /// Detects rows that were accidentally joined into one cell, because one item's title starts
@@ -231,6 +217,39 @@ impl TextRowReader {
         };
         let is_likely = starts_like_a_row && 2 * rows > lines.len();
         Ok(self.delimiter == '\t' || (is_likely && lines.iter().any(has_other_value)))
+    }
+}
+
+/// Limits how many lines a row with non-CSV quoting can span: it must end before the second line
+/// that is a complete row by itself.
+struct RepairLimit<'a> {
+    columns: &'a Columns,
+    examined_lines: usize,
+    complete_lines: usize,
+}
+
+impl<'a> RepairLimit<'a> {
+    fn new(columns: &'a Columns) -> Self {
+        Self {
+            columns,
+            examined_lines: 0,
+            complete_lines: 0,
+        }
+    }
+
+    /// Whether the reader's next row may include the line at this distance.
+    fn allows_line(
+        &mut self,
+        distance: usize,
+        reader: &mut TextRowReader,
+    ) -> Result<bool, FileError> {
+        while self.examined_lines <= distance {
+            let line = reader.peek_line_as_row(self.examined_lines, QuoteStyle::Mixed)?;
+            self.complete_lines +=
+                usize::from(self.columns.is_expected_cell_count(line.cells.len()));
+            self.examined_lines += 1;
+        }
+        Ok(self.complete_lines < 2 && distance < MAX_LINES_PER_REPAIRED_ROW)
     }
 }
 

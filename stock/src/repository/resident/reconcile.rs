@@ -36,38 +36,42 @@ impl Reconciliation {
 }
 
 impl Resident {
-    /// Compares Redis and the database. Returns `None` if the record is not resident.
+    /// Compares Redis and the database, for those of the records that are resident.
     ///
     /// # Errors
     ///
     /// Returns a [`RepositoryError`] if one of them does not respond.
     pub async fn reconcile(
         &self,
-        key: StockKey,
-    ) -> Result<Option<Reconciliation>, RepositoryError> {
-        // Read Redis before the database, so that the row is at least as new as the copy in Redis.
+        keys: &[StockKey],
+    ) -> Result<Vec<Reconciliation>, RepositoryError> {
+        // Read Redis before the database, so that a row is at least as new as its copy in Redis.
         // If the row is newer, `levels_at_if_log_matches` finds the levels of the copy's version in
         // the record's change log.
-        let (seen, ordered) = self.redis.read_row_and_stream_units(key).await?;
-        let row = self.read_database_row(key).await?;
-        let Some(epoch) = row.resident_epoch else {
-            return Ok(None);
-        };
-        let record = seen.record.filter(|_| seen.epoch == Some(epoch));
-        let database = match record {
-            Some(record) => {
-                self.levels_at_if_log_matches(row.record, record.version)
-                    .await?
+        let in_redis = self.redis.read_rows_and_stream_units(keys).await?;
+        let rows = self.read_database_rows(keys).await?;
+        let mut compared = Vec::new();
+        for (row, (seen, ordered)) in rows.into_iter().zip(in_redis) {
+            if row.resident_epoch.is_none() {
+                continue;
             }
-            None => None,
-        };
-        Ok(Some(Reconciliation {
-            key,
-            redis: record.map(|record| (record.version, record.levels)),
-            database,
-            pending: seen.pending,
-            ordered,
-        }))
+            let record = seen.record.filter(|_| seen.epoch == row.resident_epoch);
+            let database = match record {
+                Some(record) => {
+                    self.levels_at_if_log_matches(row.record, record.version)
+                        .await?
+                }
+                None => None,
+            };
+            compared.push(Reconciliation {
+                key: row.record.key,
+                redis: record.map(|record| (record.version, record.levels)),
+                database,
+                pending: seen.pending,
+                ordered,
+            });
+        }
+        Ok(compared)
     }
 
     /// Looks up a record's levels at a recent version in the log. Returns `None` unless the log

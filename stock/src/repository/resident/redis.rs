@@ -170,25 +170,30 @@ impl ResidentRedis {
         .await
     }
 
-    /// Reads the state of a record and the units of its orders in the stream, in one atomic step.
-    pub(super) async fn read_row_and_stream_units(
+    /// Reads the state of each record and the units of its orders in the stream, in one atomic
+    /// step.
+    pub(super) async fn read_rows_and_stream_units(
         &self,
-        key: StockKey,
-    ) -> Result<(RedisRecordState, u64), RepositoryError> {
+        keys: &[StockKey],
+    ) -> Result<Vec<(RedisRecordState, u64)>, RepositoryError> {
         let script = Script::new(include_str!("snapshot.lua"));
-        let mut call = script.key(hash_key(key));
-        call.key(ORDERS_STREAM_KEY)
+        let mut call = script.key(ORDERS_STREAM_KEY);
+        call.key(hash_keys(keys))
             .arg(&RESIDENCE_FIELDS)
             .arg(&RECORD_FIELDS);
         self.with_connection(async |commands, run_id| {
-            let (fields, orders): (Vec<_>, Vec<StreamEntry>) = call.invoke_async(commands).await?;
-            let row = RedisRecordState::parse(key, run_id, &fields);
-            let share = format!("{} {}", hash_key(key), row.epoch.unwrap_or_default());
-            let units = orders
-                .iter()
-                .filter_map(|(_, fields)| fields.get(&share)?.parse::<u64>().ok())
-                .sum();
-            Ok((row, units))
+            let (hashes, orders): (Vec<Vec<_>>, Vec<StreamEntry>) =
+                call.invoke_async(commands).await?;
+            let with_units = |(&key, fields): (_, Vec<_>)| {
+                let row = RedisRecordState::parse(key, run_id, &fields);
+                let share = format!("{} {}", hash_key(key), row.epoch.unwrap_or_default());
+                let units = orders
+                    .iter()
+                    .filter_map(|(_, fields)| fields.get(&share)?.parse::<u64>().ok())
+                    .sum();
+                (row, units)
+            };
+            Ok(keys.iter().zip(hashes).map(with_units).collect())
         })
         .await
     }

@@ -6,7 +6,7 @@
 //! If the instance dies, the counts of pending units expire with the marks. So if a count is
 //! missing, the stream may still contain orders for that record.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -15,39 +15,47 @@ use super::redis::RELEASE_MARK_TTL_MS;
 use super::residence::{WRITE_BACK_TIMEOUT, warn_if_redis_lost_record};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
+use crate::domain::unit_of_work::Rejection;
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
 
 const RELEASE_MARK_RENEWAL_INTERVAL: Duration = Duration::from_millis(RELEASE_MARK_TTL_MS / 4);
 
 impl Resident {
-    /// Ends a record's residence: its orders are written, and every repository may change it again.
-    /// Returns false if it was not resident. The next lock here makes it resident again.
+    /// Ends the residence of these records: their orders are written, and every repository may
+    /// change them again. Returns how many of them were resident. The next lock here makes a record
+    /// resident again.
     ///
     /// # Errors
     ///
-    /// Returns a [`RepositoryError`] if the record cannot be released. It then stays resident.
+    /// Returns a [`RepositoryError`] if one of the records cannot be released. All then stay
+    /// resident.
     ///
     /// # Cancel safety
     ///
-    /// A dropped future may leave the record closed for two seconds.
-    pub async fn release(&self, key: StockKey) -> Result<bool, RepositoryError> {
-        let was_resident = self.read_database_row(key).await?.resident_epoch.is_some();
-        self.with_records_moved_to_database(&[key], async { Ok::<_, RepositoryError>(()) })
-            .await?;
-        Ok(was_resident)
+    /// A dropped future may leave the records closed for two seconds.
+    pub async fn release(&self, keys: &[StockKey]) -> Result<usize, RepositoryError> {
+        let rows = self.read_database_rows(keys).await?;
+        let resident = rows.iter().filter(|row| row.resident_epoch.is_some());
+        let keys = BTreeSet::from_iter(resident.map(|row| row.record.key));
+        let keys = Vec::from_iter(keys);
+        self.with_records_moved_to_database(&keys, async { Ok(keys.len()) })
+            .await
     }
 
-    /// Whether the record is resident in a different Redis server, or this server has lost it.
+    /// Finds a record that is resident in a different Redis server, or that this server has lost.
     /// Releasing it would lose any orders that are pending on the other server.
-    pub(crate) async fn is_resident_elsewhere_or_lost(
+    pub(crate) async fn find_resident_elsewhere_or_lost(
         &self,
-        key: StockKey,
-    ) -> Result<bool, RepositoryError> {
-        let Some(epoch) = self.read_database_row(key).await?.resident_epoch else {
-            return Ok(false);
-        };
-        Ok(self.redis.read_record_state(key).await?.epoch != Some(epoch))
+        keys: &[StockKey],
+    ) -> Result<Option<StockKey>, RepositoryError> {
+        let mut rows = self.read_database_rows(keys).await?;
+        rows.retain(|row| row.resident_epoch.is_some());
+        let keys = Vec::from_iter(rows.iter().map(|row| row.record.key));
+        let in_redis = self.redis.read_rows_and_stream_units(&keys).await?;
+        let mut both = rows.iter().zip(in_redis);
+        let missing = both.find(|(row, (seen, _))| seen.epoch != row.resident_epoch);
+        Ok(missing.map(|(row, _)| row.record.key))
     }
 
     /// Moves these records back to the database, and runs `work` before a buyer can make any of
@@ -132,5 +140,16 @@ impl Resident {
         let mut rows = self.store().read_many(keys).await?;
         rows.retain(|row| row.resident_epoch.is_some());
         Ok(rows)
+    }
+
+    /// Returns the rows of these records in the same order. Fails if a record does not exist.
+    pub(super) async fn read_database_rows(
+        &self,
+        keys: &[StockKey],
+    ) -> Result<Vec<StockRow>, RepositoryError> {
+        let rows = self.store().read_many(keys).await?.into_iter();
+        let rows = HashMap::<_, _>::from_iter(rows.map(|row| (row.record.key, row)));
+        let row_of = |&key| rows.get(&key).copied().ok_or(Rejection::NotFound { key });
+        Ok(keys.iter().map(row_of).collect::<Result<_, _>>()?)
     }
 }

@@ -1,6 +1,10 @@
--- Reads a record and all orders at one moment. A full server would refuse to do so in MULTI.
+-- Reads records and all orders at one moment. A full server would refuse to do so in MULTI.
 --
--- KEYS: the hash of the record, the stream of orders
--- ARGV: the fields of the record
+-- KEYS: the stream of orders, the hashes of the records
+-- ARGV: the fields of a record
 
-return {redis.call('HMGET', KEYS[1], unpack(ARGV)), redis.call('XRANGE', KEYS[2], '-', '+')}
+local records = {}
+for n = 2, #KEYS do
+  records[n - 1] = redis.call('HMGET', KEYS[n], unpack(ARGV))
+end
+return {records, redis.call('XRANGE', KEYS[1], '-', '+')}

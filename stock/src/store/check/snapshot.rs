@@ -4,6 +4,7 @@
 //! They use only columns that every release has, so a database can be checked before it is
 //! migrated.
 
+use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
 use super::tally::{Held, Levels, RawKey, RawRecord, RecordRow, RowContent, VersionedLevels};
@@ -11,7 +12,7 @@ use crate::store::db::pool::Pool;
 use crate::store::db::row::{Row, damaged_column_error};
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
-use crate::store::{Page, Store, StoreError};
+use crate::store::{Page, Store, StoreError, skus};
 
 const ROW_IDS_PER_PAGE: u64 = 2_000;
 
@@ -78,8 +79,6 @@ const SELECT_PRODUCTS_OF_VARIANTS: Sql = Sql {
         FROM product_stocks WHERE variant_id >= ? GROUP BY variant_id ORDER BY variant_id LIMIT 1000",
 };
 
-const SELECT_SKU: Sql = Sql::portable("SELECT sku FROM stock_skus WHERE variant_id = ?");
-
 /// A variant, and its SKU if it has one.
 #[derive(Debug)]
 pub(crate) struct Variant {
@@ -108,7 +107,7 @@ impl Snapshot {
         for table in [&RECORDS_TABLE, &LOG_TABLE, &HOLDS_TABLE] {
             snapshot.next_row_id(table, 0).await?;
         }
-        snapshot.read_variant(0).await?;
+        snapshot.read_variants(&[0]).await?;
         Ok(snapshot)
     }
 
@@ -164,14 +163,22 @@ impl Snapshot {
         Ok(Page { items, next })
     }
 
-    pub(super) async fn read_variant(&mut self, id: i64) -> Result<Variant, StoreError> {
-        if !self.has_skus {
-            return Ok(Variant { id, sku: None });
+    /// Returns these variants in the same order.
+    pub(super) async fn read_variants(&mut self, ids: &[i64]) -> Result<Vec<Variant>, StoreError> {
+        let mut found = HashMap::new();
+        if self.has_skus && !ids.is_empty() {
+            let valid_ids = ids.iter().filter_map(|id| u64::try_from(*id).ok());
+            let statement = skus::select_by_variants(valid_ids);
+            for row in self.session.fetch_all(statement).await? {
+                let [id] = parse_numbers(&row, ["variant_id"])?;
+                found.insert(id, row.string("sku")?);
+            }
         }
-        let statement = Statement::new(&SELECT_SKU, [u64::try_from(id).ok().into()]);
-        let row = self.session.fetch_all(statement).await?.pop();
-        let sku = row.map(|row| row.string("sku")).transpose()?;
-        Ok(Variant { id, sku })
+        let variant = |&id| Variant {
+            id,
+            sku: found.get(&id).cloned(),
+        };
+        Ok(ids.iter().map(variant).collect())
     }
 }
 

@@ -7,9 +7,11 @@
 
 mod scratch;
 
+use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
@@ -21,6 +23,8 @@ use crate::store::StoreError;
 /// The suffixes of the files that SQLite keeps next to a database.
 const SIDE_FILE_SUFFIXES: [&str; 3] = ["-wal", "-shm", "-journal"];
 
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
+
 /// The result of [`restore`].
 #[derive(Debug)]
 pub(crate) struct Restored {
@@ -29,8 +33,22 @@ pub(crate) struct Restored {
     pub(crate) replaced: Option<PathBuf>,
 }
 
+/// What a backup or a restore is doing.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum BackupStep {
+    /// The copy has this many bytes so far.
+    Copying {
+        bytes: u64,
+    },
+    Verifying,
+}
+
 /// Copies a database to a new file, without delaying its writers. Returns the number of records.
-pub(crate) async fn write_backup(database: &Path, file: &Path) -> anyhow::Result<i64> {
+pub(crate) async fn write_backup(
+    database: &Path,
+    file: &Path,
+    progress: impl Fn(BackupStep),
+) -> anyhow::Result<i64> {
     let file = std::path::absolute(file)?;
     for taken in ["", "-wal", "-journal"].map(|suffix| with_suffix(&file, suffix)) {
         ensure!(
@@ -40,7 +58,7 @@ pub(crate) async fn write_backup(database: &Path, file: &Path) -> anyhow::Result
         );
     }
     let scratch = Scratch::next_to(&file)?;
-    let records = write_verified_snapshot(database, &scratch.copy).await?;
+    let records = write_verified_snapshot(database, &scratch.copy, progress).await?;
     scratch.copy.persist_noclobber(&file)?;
     sync_folder(&file)?;
     Ok(records)
@@ -51,6 +69,7 @@ pub(crate) async fn write_backup(database: &Path, file: &Path) -> anyhow::Result
 pub(crate) async fn restore(
     file: &Path,
     database: &Path,
+    progress: impl Fn(BackupStep),
     prepare: impl AsyncFnOnce(&Path) -> anyhow::Result<()>,
 ) -> anyhow::Result<Restored> {
     // Resolve symlinks, so that the restore replaces the target and not the link.
@@ -58,7 +77,7 @@ pub(crate) async fn restore(
     ensure!(!database.is_dir(), "the database is a folder");
     let scratch = Scratch::next_to(&database)?;
     let copy = scratch.copy;
-    let records = write_verified_snapshot(file, &copy).await?;
+    let records = write_verified_snapshot(file, &copy, progress).await?;
     prepare(&copy).await?;
     leave_wal_mode(&copy).await?;
     if database.exists() {
@@ -80,19 +99,35 @@ pub(crate) async fn restore(
 
 /// Writes a consistent snapshot of `source` to the empty file `copy`. Checks that it is an intact
 /// `stock` database, and returns its number of records.
-async fn write_verified_snapshot(source: &Path, copy: &Path) -> anyhow::Result<i64> {
+async fn write_verified_snapshot(
+    source: &Path,
+    copy: &Path,
+    progress: impl Fn(BackupStep),
+) -> anyhow::Result<i64> {
     ensure!(source.is_file(), "there is no such file");
     let name = copy.to_str().context("the path is not UTF-8")?;
     let mut connection = connect_options(source).read_only(true).connect().await?;
     let vacuum = sqlx::query("VACUUM INTO ?").bind(name);
-    let copied = vacuum.execute(&mut connection).await;
+    let copied = tokio::select! {
+        copied = vacuum.execute(&mut connection) => copied,
+        never = report_size(copy, &progress) => match never {},
+    };
     connection.close().await?;
     copied?;
+    progress(BackupStep::Verifying);
     File::options().write(true).open(copy)?.sync_all()?;
     let mut connection = connect_options(copy).connect().await?;
     let checked = verify_and_count_records(&mut connection).await;
     connection.close().await?;
     checked
+}
+
+async fn report_size(copy: &Path, progress: impl Fn(BackupStep)) -> Infallible {
+    loop {
+        let bytes = fs::metadata(copy).map_or(0, |file| file.len());
+        progress(BackupStep::Copying { bytes });
+        tokio::time::sleep(PROGRESS_INTERVAL).await;
+    }
 }
 
 async fn verify_and_count_records(connection: &mut SqliteConnection) -> anyhow::Result<i64> {

@@ -2,12 +2,13 @@
 //! because its remaining holds would otherwise give a false picture of it.
 
 use std::collections::BTreeSet;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use crate::domain::request::OrderId;
 use crate::store::db::row::Row;
 use crate::store::db::statement::{Hex, Sql, Statement, unhex};
-use crate::store::{PageSize, Store, StoreError, customers};
+use crate::store::pruning::PruningPage;
+use crate::store::{Store, StoreError, WritePace, customers};
 
 /// Selects the holds after an id. For each, it returns whether the hold was created before the
 /// cutoff, and whether it has been closed since before the cutoff.
@@ -47,10 +48,15 @@ const DELETE_LONG_CLOSED_HOLDS: Sql = Sql {
 
 impl Store {
     /// Removes the holds of each order whose holds have all been closed since before this time,
-    /// page by page. Returns how many.
+    /// page by page. Returns how many. After each page, `progress` gets the number so far.
     ///
     /// Scans the holds in creation order, and stops at the first page that has no old hold.
-    pub async fn prune_holds(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
+    pub async fn prune_holds(
+        &self,
+        before: SystemTime,
+        mut page: PruningPage,
+        progress: impl Fn(u64),
+    ) -> Result<u64, StoreError> {
         let before = before
             .duration_since(UNIX_EPOCH)
             .unwrap_or_default()
@@ -59,8 +65,9 @@ impl Store {
         let mut removed = 0;
         let mut last = 0;
         let mut kept = BTreeSet::new();
+        let mut pace = WritePace::new(self);
         loop {
-            let values = [before, before, last, size.get().into()].map(Into::into);
+            let values = [before, before, last, page.rows()].map(Into::into);
             let ages = Statement::new(&SELECT_HOLD_AGES, values);
             let ages = self.query_rows(ages, HoldAge::from_row).await?;
             let long_closed = ages.iter().filter(|age| age.is_long_closed);
@@ -75,11 +82,16 @@ impl Store {
                     .await?;
                 kept.extend(in_use.into_iter().flatten());
                 orders.retain(|order_id| !kept.contains(*order_id));
-                match self.delete_orders_if_all_unused(&orders, before).await {
+                pace.pause_if_due().await;
+                match self
+                    .delete_orders_if_all_unused(&orders, before, &mut page)
+                    .await
+                {
                     // Leave these orders to the next pass, because a request is using one of them.
                     Err(StoreError::Conflict(_)) => {}
                     deleted => removed += deleted?,
                 }
+                progress(removed);
             }
             match ages.last() {
                 Some(newest) if ages.iter().any(|age| age.is_old || age.is_long_closed) => {
@@ -96,11 +108,13 @@ impl Store {
         &self,
         orders: &BTreeSet<&OrderId>,
         before: u64,
+        page: &mut PruningPage,
     ) -> Result<u64, StoreError> {
         if orders.is_empty() {
             return Ok(0);
         }
         let mut transaction = self.begin().await?;
+        let started = Instant::now();
         // NOTE: delete the customer rows before the holds. A request locks them in that order too,
         // so the two cannot deadlock.
         let customers = customers::delete_statement(orders.iter().copied());
@@ -118,6 +132,7 @@ impl Store {
             return Ok(0);
         }
         transaction.session.commit().await?;
+        page.adapt(removed, started.elapsed());
         Ok(removed)
     }
 }

@@ -6,8 +6,8 @@
 use std::ops::Range;
 use std::time::Instant;
 
-use super::parse_stock_row;
-use crate::domain::operation::{Id, MAX_INTEGER};
+use super::{parse_record, parse_stock_row};
+use crate::domain::operation::Id;
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::sku::WithSku;
 use crate::store::db::row::Row;
@@ -21,8 +21,18 @@ macro_rules! select_with_skus {
     };
     ($mysql:literal, $sqlite:literal) => {
         Sql {
-            mysql: concat!("SELECT ", record_columns!(), select_with_skus!(), $mysql),
-            sqlite: concat!("SELECT ", record_columns!(), select_with_skus!(), $sqlite),
+            mysql: concat!(
+                "SELECT ",
+                record_columns!(public),
+                select_with_skus!(),
+                $mysql
+            ),
+            sqlite: concat!(
+                "SELECT ",
+                record_columns!(public),
+                select_with_skus!(),
+                $sqlite
+            ),
         }
     };
     () => {
@@ -38,12 +48,24 @@ pub(crate) use self::prefix::SkuPrefixSearch;
 /// available units, because every order would have to update it.
 const IDS_SCANNED_PER_LOW_STOCK_QUERY: u64 = 20_000;
 
+const SELECT_ALL: Sql =
+    select_with_skus!("FROM product_stocks AS s WHERE id > ? ORDER BY id LIMIT ?");
+
 const SELECT_LOW_STOCK: Sql = select_with_skus!(
     "FROM product_stocks AS s WHERE available_stock < ? AND id > ? AND id <= ? ORDER BY id LIMIT ?"
 );
 
-const SELECT_LOW_STOCK_IN_WAREHOUSE: Sql = select_with_skus!(
+const SELECT_IN_WAREHOUSE: Sql = select_with_skus!(
     "FROM product_stocks AS s FORCE INDEX (product_stocks_warehouse)
+        WHERE warehouse_id = ? AND id > ? ORDER BY id LIMIT ?",
+    "FROM product_stocks AS s INDEXED BY product_stocks_warehouse
+        WHERE warehouse_id = ? AND id > ? ORDER BY id LIMIT ?"
+);
+
+/// A server may choose between the two indexes. For a warehouse that has most of the records, it
+/// scans the range of ids several times faster than it follows the warehouse's index.
+const SELECT_LOW_STOCK_IN_WAREHOUSE: Sql = select_with_skus!(
+    "FROM product_stocks AS s FORCE INDEX (PRIMARY, product_stocks_warehouse)
         WHERE available_stock < ? AND warehouse_id = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?",
     "FROM product_stocks AS s INDEXED BY product_stocks_warehouse
         WHERE available_stock < ? AND warehouse_id = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?"
@@ -116,27 +138,15 @@ impl Store {
         size: PageSize,
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
         let mut after = after.unwrap_or(0);
-        let examined = match search.filter {
-            // A search for low stock normally scans `IDS_SCANNED_PER_LOW_STOCK_QUERY` records per
-            // query, because matches may be rare. If `units` exceeds every possible
-            // stock, all records match and the page fills at once, so the scan needs no
-            // limit.
-            Filter::AvailableBelow(units) if *units > MAX_INTEGER => u64::MAX,
-            Filter::AvailableBelow(_) => IDS_SCANNED_PER_LOW_STOCK_QUERY,
-            _ => {
-                return self
-                    .query_page(
-                        search_statement(search).bind(after),
-                        size,
-                        parse_record_with_sku,
-                        record_id,
-                    )
-                    .await;
-            }
-        };
+        if !matches!(search.filter, Filter::AvailableBelow(_)) {
+            let statement = search_statement(search).bind(after);
+            return self
+                .query_page(statement, size, parse_record_with_sku, record_id)
+                .await;
+        }
         let mut found = Vec::new();
         loop {
-            let last = after.saturating_add(examined);
+            let last = after.saturating_add(IDS_SCANNED_PER_LOW_STOCK_QUERY);
             let missing = u64::from(size.get()) + 1 - found.len() as u64;
             let statement = search_statement(search)
                 .bind(after)
@@ -202,6 +212,10 @@ fn search_statement(search: &RecordSearch<'_>) -> Statement<'static> {
     let warehouse_id = search.warehouse_id.map(Id::get);
     let narrowed = |sql, value: u64| Statement::new(sql, [value.into(), warehouse_id.into()]);
     match search.filter {
+        Filter::All if warehouse_id.is_some() => {
+            Statement::new(&SELECT_IN_WAREHOUSE, [warehouse_id.into()])
+        }
+        Filter::All => Statement::new(&SELECT_ALL, []),
         Filter::AvailableBelow(units) if warehouse_id.is_some() => {
             narrowed(&SELECT_LOW_STOCK_IN_WAREHOUSE, *units)
         }
@@ -230,7 +244,7 @@ fn select_by_variants(variant_ids: &[Id], warehouse_id: Option<Id>) -> Statement
 
 fn parse_record_with_sku(row: &Row) -> Result<WithSku<StockRecord>, StoreError> {
     Ok(WithSku {
-        item: parse_stock_row(row)?.record,
+        item: parse_record(row)?,
         sku: skus::parse_sku(row)?,
     })
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use futures_util::future::join_all;
 use macro_rules_attribute::apply;
 use serde_json::{Value, json};
-use stock::store::PageSize;
+use stock::internals::store::PruningPage;
 use stock::{Line, NewRecord, RecordName};
 
 use super::on_every_database;
@@ -225,7 +225,7 @@ async fn the_library_replaces_carts_cancels_orders_and_reports_expired_lines(bac
     let later = SystemTime::now() + hour;
     backend
         .store
-        .prune_holds(later, PageSize::default())
+        .prune_holds(later, PruningPage::fixed(100), |_| {})
         .await
         .unwrap();
     assert_eq!(

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use futures_util::future::join_all;
 use macro_rules_attribute::apply;
 use serde_json::json;
-use stock::store::PageSize;
+use stock::internals::store::PruningPage;
 use stock::{Inventory, Line, NewRecord, RecordName};
 
 use super::on_every_database;
@@ -129,7 +129,7 @@ async fn stock_check_only_warns_about_a_variant_with_two_products(backend: &Back
 #[apply(on_every_database)]
 async fn stock_check_accepts_pruned_log_entries_but_reports_other_missing_ones(backend: &Backend) {
     shop(backend, 2).await;
-    let one_request = PageSize::clamped(1);
+    let one_request = &mut PruningPage::fixed(1);
     while backend
         .store
         .prune_logs(tomorrow(), one_request)
@@ -200,7 +200,7 @@ mod standalone {
     async fn stock_check_reports_impossible_levels_that_bypassed_the_sql_constraints() {
         let backend = Backend::sqlite().await;
         shop(&backend, 2).await;
-        backend.store.prune(tomorrow()).await.unwrap();
+        backend.store.prune(tomorrow(), |_, _| {}).await.unwrap();
         let edit = "PRAGMA ignore_check_constraints = ON; UPDATE product_stocks SET stock = 4;
             UPDATE product_stocks SET available_stock = -1 WHERE variant_id = 2";
         backend.run_sql(edit).await;

@@ -7,6 +7,7 @@ use macro_rules_attribute::apply;
 use serde_json::{Value, json};
 use stock::internals::domain::{OrderRequest, Verb};
 use stock::internals::expiry::HoldExpiry;
+use stock::internals::store::PruningPage;
 use stock::store::PageSize;
 use stock::{Inventory, Line, NewRecord, RecordName};
 use testkit::eventually;
@@ -101,9 +102,10 @@ async fn an_order_is_pruned_whole_and_then_no_longer_counts_towards_customer_lim
     order.lock([("B", 1)]).await.unwrap();
     expire_all(backend).await;
     let prune = async || {
-        let pruned = backend
-            .store
-            .prune_holds(SystemTime::now() + HOUR, PageSize::clamped(1));
+        let pruned =
+            backend
+                .store
+                .prune_holds(SystemTime::now() + HOUR, PruningPage::fixed(1), |_| {});
         pruned.await.unwrap()
     };
     assert_eq!(prune().await, 0);

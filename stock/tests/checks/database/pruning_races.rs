@@ -10,7 +10,7 @@ use stock::domain::request::OrderId;
 use stock::domain::unit_of_work::Answer;
 use stock::internals::domain::{OrderLine, OrderRequest, Verb};
 use stock::internals::repository::RepositoryError;
-use stock::store::PageSize;
+use stock::internals::store::PruningPage;
 use testkit::eventually;
 
 use super::on_every_database;
@@ -167,7 +167,9 @@ async fn assert_limit_is_reached(backend: &Backend, key: StockKey) {
 
 async fn prune(backend: &Backend) -> u64 {
     let before = SystemTime::now() + HOUR;
-    let pruned = backend.store.prune_holds(before, PageSize::default());
+    let pruned = backend
+        .store
+        .prune_holds(before, PruningPage::fixed(100), |_| {});
     pruned.await.unwrap()
 }
 

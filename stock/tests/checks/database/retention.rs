@@ -6,6 +6,7 @@ use macro_rules_attribute::apply;
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, OrderId, Request, RequestId};
 use stock::internals::domain::UnitOfWork;
+use stock::internals::store::PruningPage;
 use stock::internals::store::{self, PageSize};
 
 use super::on_every_database;
@@ -49,7 +50,7 @@ async fn pruning_removes_closed_holds_and_keeps_open_ones(backend: &Backend) {
     let prune = async |before| {
         backend
             .store
-            .prune_holds(before, PageSize::clamped(2))
+            .prune_holds(before, PruningPage::fixed(2), |_| {})
             .await
             .unwrap()
     };
@@ -145,7 +146,7 @@ async fn pruning_the_log_forgets_request_ids_and_keeps_the_audit_consistent(back
     loop {
         match backend
             .store
-            .prune_logs(newest.created_at, PageSize::clamped(1))
+            .prune_logs(newest.created_at, &mut PruningPage::fixed(1))
             .await
             .unwrap()
         {
@@ -198,7 +199,7 @@ async fn the_log_entries_of_a_request_are_pruned_all_or_none(backend: &Backend) 
         assert_eq!(
             backend
                 .store
-                .prune_logs(newest.created_at, PageSize::clamped(1))
+                .prune_logs(newest.created_at, &mut PruningPage::fixed(1))
                 .await
                 .unwrap(),
             1
@@ -207,7 +208,7 @@ async fn the_log_entries_of_a_request_are_pruned_all_or_none(backend: &Backend) 
     for pages in 1..=5 {
         let page = backend
             .store
-            .prune_logs(newest.created_at, PageSize::clamped(1))
+            .prune_logs(newest.created_at, &mut PruningPage::fixed(1))
             .await
             .unwrap();
         assert_eq!(page, 4, "the whole of page {pages}");
@@ -223,7 +224,7 @@ async fn the_log_entries_of_a_request_are_pruned_all_or_none(backend: &Backend) 
     assert_eq!(
         backend
             .store
-            .prune_logs(newest.created_at, PageSize::clamped(1))
+            .prune_logs(newest.created_at, &mut PruningPage::fixed(1))
             .await
             .unwrap(),
         0

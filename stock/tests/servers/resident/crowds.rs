@@ -32,7 +32,7 @@ async fn concurrent_resident_orders_share_redis_calls_and_are_applied_in_sequenc
     let mut locked = Vec::from_iter(locked);
     locked.sort_unstable();
     assert_eq!(locked, Vec::from_iter(2..=201));
-    assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
+    assert!(resident.reconcile(&[key]).await.unwrap()[0].agrees());
 }
 
 #[tokio::test]

@@ -152,7 +152,7 @@ async fn releasing_a_resident_record_writes_orders_missing_from_its_pending_coun
         .command(&["HSET", &hash(key), "epoch", "1", "pending", "0"])
         .await
         .unwrap();
-    assert!(resident.release(key).await.unwrap());
+    assert_eq!(resident.release(&[key]).await.unwrap(), 1);
     assert_eq!(
         backend
             .store

@@ -45,8 +45,8 @@ async fn a_full_redis_degrades_readiness_and_its_queued_orders_are_still_written
         .ok();
     assert_eq!(client.get("/v1/stocks/1/0").await.ok()["reserved_stock"], 5);
     let resident = running.instance.resident().unwrap();
-    assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
-    assert!(resident.release(key).await.unwrap());
+    assert!(resident.reconcile(&[key]).await.unwrap()[0].agrees());
+    assert_eq!(resident.release(&[key]).await.unwrap(), 1);
 
     limit(&redis, 0).await;
     client.until_readyz_contains(READY).await.ok();

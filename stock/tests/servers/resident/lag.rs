@@ -89,7 +89,7 @@ async fn with_a_long_lag_resident_orders_stay_in_redis_until_needed_or_closed() 
     assert_eq!(place.written(key).await, 100);
     resident.close(PATIENCE).await.unwrap();
     assert_eq!(place.written(key).await, 101);
-    assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
+    assert!(resident.reconcile(&[key]).await.unwrap()[0].agrees());
 }
 
 /// No instance keeps the lease of the sync task while it is idle.
@@ -105,7 +105,7 @@ async fn any_instance_can_write_queued_resident_orders_to_the_database_on_demand
         second.wait_for_write_back(PATIENCE).await.unwrap();
         assert_eq!(place.written(key).await, units);
     }
-    assert!(second.release(key).await.unwrap());
+    assert_eq!(second.release(&[key]).await.unwrap(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -138,7 +138,7 @@ async fn an_instance_stands_in_for_a_logged_order_of_an_earlier_epoch() {
     let key = records::make(&seller, 10).await;
     seller.change(lock(key, 3)).await.unwrap();
     redis.command(&["COPY", ORDERS, "snapshot"]).await.unwrap();
-    seller.release(key).await.unwrap();
+    seller.release(&[key]).await.unwrap();
     seller.close(PATIENCE).await.unwrap();
     redis
         .command(&["RENAME", "snapshot", ORDERS])

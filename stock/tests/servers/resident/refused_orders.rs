@@ -59,7 +59,7 @@ async fn a_queued_order_that_the_database_rejects_is_set_aside_and_others_contin
     );
     resident.wait_for_write_back(PATIENCE).await.unwrap();
     for key in [bad, good] {
-        assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
+        assert!(resident.reconcile(&[key]).await.unwrap()[0].agrees());
     }
     assert_eq!(
         records::reconciled_audit(backend.store.as_ref(), good)

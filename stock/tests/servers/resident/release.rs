@@ -31,8 +31,8 @@ async fn other_repositories_reject_changes_to_a_resident_record_until_its_releas
             assert_eq!(error.code(), "resident", "{error:?}");
             assert!(error.to_string().contains("release"), "{error}");
         }
-        assert!(resident.release(key).await.unwrap());
-        assert!(!resident.release(key).await.unwrap());
+        assert_eq!(resident.release(&[key]).await.unwrap(), 1);
+        assert_eq!(resident.release(&[key]).await.unwrap(), 0);
         assert!(redis.keys(&hash(key)).await.is_empty());
         for other in [backend.row_lock(), backend.redlocked(&sim_locks())] {
             other.change(lock(key, 1)).await.unwrap();
@@ -44,7 +44,7 @@ async fn other_repositories_reject_changes_to_a_resident_record_until_its_releas
             (4, 7),
             "the version is the one that was written last"
         );
-        assert!(resident.release(key).await.unwrap());
+        assert_eq!(resident.release(&[key]).await.unwrap(), 1);
         let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
         assert_eq!(
             (audit.record.version, audit.record.levels),
@@ -80,7 +80,7 @@ async fn releasing_a_resident_record_during_a_sale_loses_and_duplicates_no_order
     }
     for round in 0..10 {
         // A buyer on the other instance may make the record resident again first.
-        if let Err(error) = both[round % 2].release(key).await {
+        if let Err(error) = both[round % 2].release(&[key]).await {
             assert!(
                 matches!(
                     error,

@@ -141,7 +141,7 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
     let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
     assert_eq!((audit.record.levels, audit.log.entries), (after.levels, 4));
     assert!(resident.rejected_orders().await.unwrap().is_empty());
-    assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
+    assert!(resident.reconcile(&[key]).await.unwrap()[0].agrees());
 }
 
 /// The server runs empty for a while, and then gets its files back.
@@ -162,7 +162,7 @@ async fn orders_lost_by_redis_are_written_first_when_its_old_files_are_restored(
         resident.change(lock(key, 3)).await.unwrap();
         resident.wait_for_write_back(PATIENCE).await.unwrap();
         if is_released {
-            resident.release(key).await.unwrap();
+            resident.release(&[key]).await.unwrap();
         }
 
         backup.restore(&redis).await;

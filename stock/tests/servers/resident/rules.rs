@@ -208,7 +208,7 @@ async fn same_answers(resident: &Arc<Resident>, rows: &Engine, all: &[Asked]) {
         "{all:?}"
     );
     for key in keys {
-        if let Some(both) = resident.reconcile(key).await.unwrap() {
+        if let Some(both) = resident.reconcile(&[key]).await.unwrap().pop() {
             assert!(both.agrees(), "{both:?}");
         }
         records::reconciled_audit(resident.store().as_ref(), key).await;

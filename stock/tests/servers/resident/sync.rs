@@ -55,7 +55,7 @@ async fn no_order_is_written_twice_if_the_sync_task_dies_after_its_commit() {
             ),
             (21, after.levels, 20)
         );
-        assert!(second.reconcile(key).await.unwrap().unwrap().agrees());
+        assert!(second.reconcile(&[key]).await.unwrap()[0].agrees());
     }
 }
 
@@ -173,7 +173,7 @@ async fn reconcile_detects_values_changed_by_hand_in_redis_or_the_database() {
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = records::make(resident.as_ref(), 10).await;
     assert_eq!(
-        resident.reconcile(key).await.unwrap(),
+        resident.reconcile(&[key]).await.unwrap().pop(),
         None,
         "not resident yet"
     );
@@ -182,10 +182,10 @@ async fn reconcile_detects_values_changed_by_hand_in_redis_or_the_database() {
     let kept_out = pause_sync(&redis).await;
     resident.change(lock(key, 1)).await.unwrap();
     let agrees = async || {
-        let both = resident.reconcile(key).await.unwrap().unwrap();
+        let both = resident.reconcile(&[key]).await.unwrap()[0];
         (both.agrees(), format!("{both:?}"))
     };
-    let both = resident.reconcile(key).await.unwrap().unwrap();
+    let both = resident.reconcile(&[key]).await.unwrap()[0];
     assert!(
         both.agrees() && (both.pending, both.ordered) == (1, 1),
         "{both:?}"

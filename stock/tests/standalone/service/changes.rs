@@ -193,7 +193,7 @@ async fn the_feed_rejects_pruned_cursors_with_410_and_malformed_ones_with_422() 
         running
             .instance
             .store()
-            .prune(last.created_at)
+            .prune(last.created_at, |_, _| {})
             .await
             .unwrap()
             .0,

@@ -128,14 +128,7 @@ impl Scene {
             .expect("no answer is lost");
         assert!(more <= in_flight, "{more} changes without an answer");
         assert_eq!(resident.get(self.key).await.unwrap(), audit.record);
-        assert!(
-            resident
-                .reconcile(self.key)
-                .await
-                .unwrap()
-                .unwrap()
-                .agrees()
-        );
+        assert!(resident.reconcile(&[self.key]).await.unwrap()[0].agrees());
         assert!(resident.rejected_orders().await.unwrap().is_empty());
         resident.close(PATIENCE).await.unwrap();
     }

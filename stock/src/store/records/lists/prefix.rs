@@ -10,7 +10,7 @@ use crate::domain::operation::{Id, MAX_INTEGER};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::{MAX_SKU, Sku, WithSku};
 use crate::store::db::statement::{Sql, Statement, Value};
-use crate::store::{MAX_PAGE, Page, PageSize, Store, StoreError, skus};
+use crate::store::{Page, PageSize, Store, StoreError, skus};
 
 const SELECT_RECORD_BY_ID: Sql = select_with_skus!("FROM product_stocks AS s WHERE id = ?");
 
@@ -47,18 +47,6 @@ impl SkuPrefixSearch<'_> {
             sku,
             warehouse_id: self.warehouse_id.unwrap_or(found.item.key.warehouse_id),
         })
-    }
-
-    /// How many SKUs to read at once. Every SKU has a record, but not necessarily in the requested
-    /// warehouse.
-    fn skus_per_query(&self, size: PageSize) -> usize {
-        let wanted = match self.warehouse_id {
-            Some(_) => MAX_PAGE,
-            None => size.get(),
-        };
-        // Read two extra SKUs: the first SKU may belong to the previous page, and one more shows
-        // whether another page follows.
-        wanted as usize + 2
     }
 
     fn select_skus_from(&self, after: Option<&ListPosition>) -> Statement<'_> {
@@ -103,9 +91,12 @@ impl Store {
         mut after: Option<ListPosition>,
         size: PageSize,
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
-        let window = search.skus_per_query(size);
+        let mut wanted = size;
         let mut found = Vec::new();
         loop {
+            // Read two extra SKUs: the first SKU may belong to the previous page, and one more
+            // shows whether another page follows.
+            let window = wanted.get() as usize + 2;
             let statement = search.select_skus_from(after.as_ref()).bind(window as u64);
             let mut bindings = self.query_rows(statement, skus::parse_binding).await?;
             let variant_ids: Vec<_> = bindings.iter().map(|binding| binding.variant_id).collect();
@@ -133,6 +124,8 @@ impl Store {
                 sku: last.sku,
                 warehouse_id: Id::MAX,
             });
+            // Every SKU has a record, but not necessarily in the requested warehouse.
+            wanted = PageSize::clamped(2 * wanted.get());
         }
     }
 

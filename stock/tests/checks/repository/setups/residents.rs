@@ -63,7 +63,7 @@ impl<'a> Instances<'a> {
         let resident = &self.residents[0];
         let rows = self.backend.store.residents(None, PageSize::default());
         for row in rows.await.unwrap().items {
-            let both = resident.reconcile(row.record.key).await.unwrap().unwrap();
+            let both = resident.reconcile(&[row.record.key]).await.unwrap()[0];
             assert!(both.agrees(), "{both:?}");
         }
         assert!(resident.rejected_orders().await.unwrap().is_empty());

@@ -18,9 +18,10 @@ struct CrateLayers {
 const LAYERED_CRATES: [CrateLayers; 2] = [REDLOCK, STOCK];
 
 /// Programs and benches have no layers, and are checked only for cycles.
-const PROGRAMS: [&str; 4] = [
+const PROGRAMS: [&str; 5] = [
     "redlock/benches",
     "redlock/src/bin/redlock",
+    "stock/benches/breadth",
     "stock/benches/stock",
     "xtask/src",
 ];

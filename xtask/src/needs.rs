@@ -88,6 +88,14 @@ const SQL_CLIENTS: Need = Need {
     needed_by: |test| test.is_in("system") && test.is_in("restore") || test.is_in("rebuilt_pair"),
 };
 
+const SQL_TOOLS: Need = Need {
+    what: "sqlite3 and mariadb",
+    packages: &["sqlite3", "mariadb-client"],
+    present: || on_path("sqlite3") && on_path("mariadb"),
+    replaceable: false,
+    needed_by: |test| test.package() == "stock" && test.is_in("bench"),
+};
+
 const GALERA: Need = Need {
     what: "MariaDB with Galera",
     packages: &["mariadb-server", "galera-4"],
@@ -176,10 +184,11 @@ const JAVASCRIPT: Need = Need {
 pub(crate) const LINT: [&Need; 3] = [&PYTHON, &LUACHECK, &JAVASCRIPT];
 
 /// What all tests need on a machine without a container engine.
-const WITHOUT_CONTAINERS: [&Need; 15] = [
+const WITHOUT_CONTAINERS: [&Need; 16] = [
     &REDIS,
     &SQL,
     &SQL_CLIENTS,
+    &SQL_TOOLS,
     &GALERA,
     &FAKETIME,
     &NSS_WRAPPER,

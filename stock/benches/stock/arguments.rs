@@ -8,7 +8,7 @@ use clap::{Parser, value_parser};
 
 use crate::baskets::History;
 use crate::database::Engine;
-use crate::{command_kind, scene};
+use crate::scene;
 
 /// Measures the program `stock`.
 #[derive(Debug, Parser)]
@@ -47,9 +47,6 @@ pub(crate) struct Arguments {
     /// The length of each turn after its warm-up, 0.1 to 600.
     #[arg(long, default_value = "3", value_parser = seconds)]
     pub(crate) seconds: Duration,
-    /// The SKUs for import, and the log entries for copy and check.
-    #[arg(long, default_value_t = 100_000, value_parser = value_parser!(u32).range(100..))]
-    pub(crate) rows: u32,
     /// Also draws shop-hot, shop-web, shop-cold and, if it is measured, shop-history into this
     /// file, as SVG. A relative path begins in the folder `stock`.
     #[arg(long, value_name = "FILE")]
@@ -60,15 +57,14 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
-    /// Whether the scene or command with this name is measured.
+    /// Whether the scene with this name is measured.
     pub(crate) fn includes(&self, name: &str) -> bool {
         self.scene.is_empty() || self.scene.iter().any(|chosen| chosen == name)
     }
 }
 
 fn names() -> PossibleValuesParser {
-    let scenes = scene::ALL.iter().map(|scene| scene.name);
-    PossibleValuesParser::new(scenes.chain(command_kind::ALL.map(command_kind::Kind::name)))
+    PossibleValuesParser::new(scene::ALL.iter().map(|scene| scene.name))
 }
 
 fn seconds(text: &str) -> Result<Duration, &'static str> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
-use sqlx::{AssertSqlSafe, Connection, MySqlConnection, Row};
+use sqlx::{Connection, MySqlConnection, Row};
 use stock::domain::operation::MAX_INTEGER;
 use stock::internals::store::MySqlUrl;
 use stock::internals::store::{self, DatabaseUrl, Store};
@@ -132,21 +132,6 @@ impl Database {
         ensure!(
             lists == 0,
             "a service has used this database: its table stock_lock_nodes is not empty. Give the bench one of its own"
-        );
-        Ok(())
-    }
-
-    /// Fails unless the table has so many rows.
-    pub(crate) async fn check_rows(
-        &self,
-        table: &'static str,
-        expected: u64,
-    ) -> anyhow::Result<()> {
-        let question = sqlx::query_scalar(AssertSqlSafe(format!("SELECT COUNT(*) FROM {table}")));
-        let rows: i64 = question.fetch_one(&mut self.connect().await?).await?;
-        ensure!(
-            u64::try_from(rows)? == expected,
-            "{table} has {rows} rows instead of {expected}"
         );
         Ok(())
     }

@@ -1,5 +1,4 @@
-//! Measures the program `stock` as shops run it: the service over HTTP, and the commands for large
-//! data.
+//! Measures checkouts as shops run them, through the service over HTTP.
 //!
 //! `cargo bench -p stock` starts its own servers. It prints all figures, and then the tables of
 //! `docs/benchmarks.md`, which describes the method. `cargo bench -p stock -- --help` lists the
@@ -10,8 +9,6 @@
 
 mod arguments;
 mod baskets;
-mod command;
-mod command_kind;
 mod connection;
 mod contender;
 mod count;
@@ -53,12 +50,11 @@ fn main() -> anyhow::Result<ExitCode> {
 async fn measure(arguments: &Arguments) -> anyhow::Result<()> {
     let mut sheet = Sheet::default();
     let service = run::run(arguments, &mut sheet).await;
-    let commands = command::run(arguments, &mut sheet).await;
-    let tables = page::tables(&sheet, arguments.rows);
+    let tables = page::tables(&sheet);
     println!("## All figures\n\n{sheet}\n{tables}");
     let chart = arguments.chart.as_ref().map_or(Ok(()), |path| {
         let written = page::chart(&sheet).and_then(|chart| std::fs::write(path, chart));
         written.with_context(|| format!("cannot write {}", path.display()))
     });
-    service.and(commands).and(chart)
+    service.and(chart)
 }

@@ -11,7 +11,7 @@ pub(crate) const FAILED: Measure = Measure::new("failed", Unit::Number);
 pub(crate) const LEAST: Measure = Measure::new("least share", Unit::Share);
 /// The processor time of all instances for a request.
 pub(crate) const PROCESSOR: Measure = Measure::new("processor", Unit::Seconds);
-/// The most memory of a command, or of the largest instance.
+/// The most memory of the largest instance.
 pub(crate) const MEMORY: Measure = Measure::new("peak memory", Unit::Bytes);
 
 /// The median latencies of a lone buyer, divided by the time of a round trip.
@@ -19,7 +19,3 @@ pub(crate) const ORDER_TRIPS: Measure = Measure::new("round trips of an order", 
 pub(crate) const PAYMENT_TRIPS: Measure = Measure::new("round trips of a payment", Unit::Number);
 /// From the sending of a request until a consumer of the feed has its change.
 pub(crate) const FEED_P99: Measure = Measure::new("delay of the feed p99", Unit::Seconds);
-
-/// The time of a command.
-pub(crate) const TIME: Measure = Measure::new("time", Unit::Seconds);
-pub(crate) const BESIDE_SALE: Measure = Measure::new("time beside a sale", Unit::Seconds);

@@ -1,9 +1,9 @@
 //! The tables and the chart of `docs/benchmarks.md`.
 
-use testkit::measure::{self, Bar, Column, Panel, Row, Sheet, Table, Unit};
+use testkit::measure::{self, Bar, Column, Panel, Row, Sheet, Table};
 
 use crate::contender::Contender;
-use crate::measures::{FEED_P99, MEMORY, ORDER_TRIPS, P90, P99, PAYMENT_TRIPS, RATE, TIME};
+use crate::measures::{FEED_P99, MEMORY, ORDER_TRIPS, P90, P99, PAYMENT_TRIPS, RATE};
 
 const ROW_LOCKS: Column = column(Contender::RowLock, "row locks");
 const SHARED: Column = column(Contender::WithoutLockNodes, "shared transactions");
@@ -48,15 +48,6 @@ const TABLES: [(&str, &[Row]); 4] = [
     ]),
 ];
 
-const COMMANDS: &[Row] = &[
-    Row::new("time to import new SKUs", "import", TIME),
-    Row::new("memory of the import", "import", MEMORY),
-    Row::new("time to copy log entries from SQLite", "copy", TIME),
-    Row::new("memory of the copy", "copy", MEMORY),
-    Row::new("time to check log entries", "check", TIME),
-    Row::new("memory of the check", "check", MEMORY),
-];
-
 /// The first row is measured only with `--orders`.
 const CHART_ROWS: &[Row] = &[
     Row::new("a gift shop's real orders", "shop-history", RATE),
@@ -65,20 +56,14 @@ const CHART_ROWS: &[Row] = &[
     Row::new("no popular item", "shop-cold", RATE),
 ];
 
-/// Writes the tables that have figures, as Markdown. The commands had so many `rows`.
-pub(crate) fn tables(sheet: &Sheet, rows: u32) -> String {
+/// Writes the tables that have figures, as Markdown.
+pub(crate) fn tables(sheet: &Sheet) -> String {
     let service = TABLES.map(|(heading, rows)| Table {
         heading,
         columns: COLUMNS,
         rows,
     });
-    let commands = Table {
-        heading: &format!("{} rows", Unit::Number.show(rows.into())),
-        columns: &[column(Contender::Redlock, "stock")],
-        rows: COMMANDS,
-    };
-    let tables = service.iter().chain([&commands]);
-    let tables = Vec::from_iter(tables.filter_map(|table| table.markdown(sheet)));
+    let tables = Vec::from_iter(service.iter().filter_map(|table| table.markdown(sheet)));
     format!("## The tables of the page\n\n{}", tables.join("\n"))
 }
 

@@ -73,7 +73,6 @@ fn every_row_of_the_page_is_measured_and_counted() {
     let chart = file("");
     let printed = measure(&[
         "--pool=4",
-        "--rows=2500",
         &format!("--orders={}", orders.path().display()),
         &format!("--chart={}", chart.path().display()),
     ]);

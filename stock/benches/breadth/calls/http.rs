@@ -1,0 +1,41 @@
+//! The calls as requests to the service.
+
+use serde_json::{Value, json};
+use ureq::Agent;
+
+use super::{Call, LARGE, Step};
+
+/// Returns how many items the request has read.
+pub(super) fn send(agent: &Agent, url: &str, step: Step) -> anyhow::Result<usize> {
+    let get = |path: String| {
+        let page: Value = agent
+            .get(format!("{url}/v1/{path}"))
+            .call()?
+            .body_mut()
+            .read_json()?;
+        Ok(page["items"].as_array().map_or(0, Vec::len))
+    };
+    let post = |path: &str, field: &str, line: &dyn Fn(&String) -> Value| {
+        let body = json!({field: Vec::from_iter(step.skus().iter().map(line))});
+        let mut response = agent.post(format!("{url}/v1/{path}")).send_json(body)?;
+        response.body_mut().read_to_vec()?;
+        Ok(0)
+    };
+    let change = |operation: &str, quantity: u64| {
+        let line = |sku: &String| json!({"sku": sku, "operation": operation, "quantity": quantity});
+        post("operations", "operations", &line)
+    };
+    let (cursor, prefix) = (step.cursor(), step.prefix());
+    match step.call {
+        Call::List => get(format!("stocks?limit={LARGE}&cursor={cursor}")),
+        Call::Prefix => get(format!("stocks?sku_prefix={prefix}")),
+        Call::PrefixInWarehouse => get(format!("stocks?sku_prefix={prefix}&warehouse_id=0")),
+        Call::LowStock => get("stocks?available_below=5".to_owned()),
+        Call::LowStockInWarehouse => get("stocks?available_below=5&warehouse_id=0".to_owned()),
+        Call::Levels => get(format!("levels?sku={}", step.skus().join("&sku="))),
+        Call::Changes => get(format!("changes?limit={LARGE}&after={cursor}")),
+        Call::Count => change("reset", step.counted()),
+        Call::Basket => change("add", 1),
+        Call::Create => post("stocks", "records", &|sku| json!({"sku": sku, "stock": 9})),
+    }
+}

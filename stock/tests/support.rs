@@ -43,4 +43,6 @@ pub(crate) mod settled;
 #[cfg(feature = "server-tests")]
 pub(crate) mod shop;
 #[cfg(feature = "server-tests")]
+pub(crate) mod traffic;
+#[cfg(feature = "server-tests")]
 pub(crate) mod worker;

@@ -9,7 +9,10 @@ mod deployment;
 mod documents;
 mod faketime;
 mod galera;
+#[cfg(target_os = "linux")]
+mod interrupted_pruning;
 mod lock_nodes;
+mod mass_expiry;
 mod nginx;
 pub(crate) mod outages;
 mod python;

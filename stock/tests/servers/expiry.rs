@@ -3,6 +3,7 @@
 
 mod effort;
 mod failures;
+mod obstacles;
 
 use std::sync::Arc;
 use std::time::Duration;

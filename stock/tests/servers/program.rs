@@ -4,6 +4,7 @@ mod commands;
 mod databases;
 mod demo;
 mod files;
+mod import_effort;
 mod secrets;
 mod stack;
 mod warnings;

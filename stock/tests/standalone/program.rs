@@ -8,6 +8,8 @@ mod files;
 mod hangup;
 mod logging;
 #[cfg(target_os = "linux")]
+mod progress;
+#[cfg(target_os = "linux")]
 mod pruning;
 #[cfg(target_os = "linux")]
 mod read_only_file;

@@ -42,7 +42,11 @@ enum Place {
 impl Backend {
     /// A SQLite file in a new folder.
     pub(crate) async fn sqlite() -> Self {
-        let folder = TempDir::new().unwrap();
+        Self::sqlite_in(TempDir::new().unwrap()).await
+    }
+
+    /// The file `stock.db` in this folder.
+    pub(crate) async fn sqlite_in(folder: TempDir) -> Self {
         let url = format!("sqlite:{}", folder.path().join("stock.db").display());
         let store = migrated(&url).await;
         Self {

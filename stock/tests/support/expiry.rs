@@ -46,3 +46,21 @@ pub(crate) fn fast_expiry(repository: Arc<dyn StockRepository>) -> HoldExpiry {
         ..HoldExpiry::new(repository)
     }
 }
+
+/// Opens this many holds of one unit on each record, each for an order of its own, and waits until
+/// they have expired.
+#[cfg(feature = "server-tests")]
+pub(crate) async fn expired_holds(backend: &Backend, keys: &[StockKey], each: usize) {
+    use stock::domain::request::Request;
+
+    use crate::support::records::lock;
+
+    let hold = |key: &StockKey| lock(*key, 1).order(fresh_order()).expires_in(seconds(1));
+    let holds = Vec::from_iter(keys.iter().cycle().take(keys.len() * each).map(hold));
+    for basket in holds.chunks(1_000) {
+        let request = Request::batch(basket.to_vec());
+        backend.row_lock().apply(request).await.unwrap();
+    }
+    let running = "SELECT id FROM stock_holds WHERE expires_at > UTC_TIMESTAMP(6) LIMIT 1";
+    eventually(async || backend.run_sql(running).await.is_empty()).await;
+}

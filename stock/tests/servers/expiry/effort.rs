@@ -3,40 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::domain::operation::StockKey;
-use stock::domain::request::Request;
 use stock::internals::expiry::{ExpiryReport, HoldExpiry};
 use stock::internals::repository::Engine;
 use stock::internals::store::StoreOptions;
-use testkit::eventually;
 
-use crate::support::backends::{Backend, leased_with};
+use crate::support::backends::{Backend, leased, leased_with};
+use crate::support::expiry::expired_holds;
 use crate::support::figures::figure;
 use crate::support::own_process::own_process;
-use crate::support::records::{fresh_order, lock, make, make_many, reconciled_audit, seconds};
-
-/// Opens this many holds of one unit on each record, and waits until they have expired.
-async fn expired_holds(backend: &Backend, keys: &[StockKey], each: usize) {
-    let hold = |key| lock(key, 1).order(fresh_order()).expires_in(seconds(1));
-    let holds: Vec<_> = keys
-        .iter()
-        .cycle()
-        .take(keys.len() * each)
-        .map(|key| hold(*key))
-        .collect();
-    for basket in holds.chunks(1_000) {
-        backend
-            .row_lock()
-            .apply(Request::batch(basket.to_vec()))
-            .await
-            .unwrap();
-    }
-    let running = "SELECT id FROM stock_holds WHERE expires_at > UTC_TIMESTAMP(6) LIMIT 1";
-    eventually(async || backend.run_sql(running).await.is_empty()).await;
-}
+use crate::support::records::{make, make_many, reconciled_audit};
+use crate::support::traffic::TrafficMeter;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_expired_holds_of_a_record_are_unlocked_in_one_transaction() {
+async fn a_page_of_expired_holds_is_unlocked_in_one_transaction() {
     own_process!();
     stock::internals::metrics::install();
     let backend = Backend::mariadb().await;
@@ -45,7 +24,7 @@ async fn the_expired_holds_of_a_record_are_unlocked_in_one_transaction() {
     let commits = || figure("stock_commit_seconds_count{repository=\"row-lock\"}");
     let before = commits();
     let report = HoldExpiry::new(backend.row_lock()).pass().await.unwrap();
-    assert_eq!((report.unwrap().expired, commits() - before), (80, 2));
+    assert_eq!((report.unwrap().expired, commits() - before), (80, 1));
     for key in keys {
         assert_eq!(
             reconciled_audit(&backend.store, key)
@@ -56,6 +35,22 @@ async fn the_expired_holds_of_a_record_are_unlocked_in_one_transaction() {
             100
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hundred_unrelated_carts_expire_with_as_many_statements_as_two() {
+    let backend = Backend::mariadb().await;
+    let keys = make_many(backend.row_lock().as_ref(), 100, 1).await;
+    let meter = TrafficMeter::start(&backend).await;
+    let expiry = HoldExpiry::new(Arc::new(Engine::row_lock(leased(&meter.url).await)));
+    let mut statements = Vec::new();
+    for carts in [2, 100] {
+        expired_holds(&backend, &keys[..carts], 1).await;
+        let (report, traffic) = meter.during(expiry.pass()).await;
+        assert_eq!(report.unwrap().unwrap().expired, carts as u64);
+        statements.push(traffic.statements);
+    }
+    assert!(statements[1] <= statements[0], "{statements:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,67 +1,30 @@
 //! How often a request waits for the database.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use stock::internals::domain::{OrderLine, OrderRequest, Verb};
 use stock::internals::repository::{Engine, StockRepository as _};
-use stock::{Inventory, Line, NewRecord, RecordName};
-use testkit::{Delivery, Direction, Mode, Proxy};
+use stock::{Inventory, Line, NewRecord, PageSize, RecordName, Selection};
+use testkit::Mode;
 
 use crate::support::backends::{Backend, leased, sim_locks};
 use crate::support::records::{fresh_order, lock_lines, make_many, quantity};
-
-/// The commands of MySQL's protocol that send a text, and that execute a prepared statement.
-const STATEMENTS: [u8; 2] = [0x03, 0x17];
-
-/// Starts a proxy that counts the packets with statements. Also returns the URL of the database
-/// behind it.
-async fn counting_proxy(backend: &Backend, count: Arc<AtomicU32>) -> (Proxy, String) {
-    let mut received = Vec::new();
-    let hook = move |direction, bytes: &mut Vec<u8>| {
-        if direction == Direction::Requests {
-            received.extend_from_slice(bytes);
-        }
-        while let Some((number, body)) = take_packet(&mut received) {
-            // Each new connection sets up its session.
-            let is_setup = body[1..].starts_with(b"SET ");
-            if number == 0 && STATEMENTS.contains(&body[0]) && !is_setup {
-                count.fetch_add(1, Ordering::SeqCst);
-            }
-        }
-        Delivery::Whole
-    };
-    let proxy = Proxy::with_hook(backend.database().server().addr(), hook).await;
-    let name = backend.database().name();
-    let url = format!("mysql://root@{}/{name}?ssl-mode=DISABLED", proxy.addr());
-    (proxy, url)
-}
-
-/// Removes the first packet, if it is complete. Returns its number in the exchange, and its body.
-fn take_packet(received: &mut Vec<u8>) -> Option<(u8, Vec<u8>)> {
-    let (&[low, middle, high, number], rest) = received.split_first_chunk()?;
-    let length = u32::from_le_bytes([low, middle, high, 0]) as usize;
-    let body = rest.get(..length)?.to_vec();
-    received.drain(..4 + length);
-    Some((number, body))
-}
+use crate::support::traffic::TrafficMeter;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_and_a_payment_with_lines_take_three_round_trips_each() {
     let backend = Backend::mariadb().await;
     let keys = make_many(backend.row_lock().as_ref(), 2, 10).await;
-    let count = Arc::new(AtomicU32::new(0));
-    let (_proxy, url) = counting_proxy(&backend, count.clone()).await;
-    let repository = Engine::redlock(leased(&url).await, sim_locks());
-    let order_id = fresh_order();
-    let round_trips = async |verb: Verb| {
-        count.store(0, Ordering::SeqCst);
-        let order = OrderRequest::new(order_id.clone(), verb);
-        repository.apply_order(order).await.unwrap();
-        count.load(Ordering::SeqCst)
+    let meter = TrafficMeter::start(&backend).await;
+    let repository = Engine::redlock(leased(&meter.url).await, sim_locks());
+    let statements_of = async |order: OrderRequest| {
+        let (answer, traffic) = meter.during(repository.apply_order(order)).await;
+        answer.unwrap();
+        traffic.statements
     };
+    let order_id = fresh_order();
+    let round_trips = async |verb| statements_of(OrderRequest::new(order_id.clone(), verb)).await;
     assert_eq!(
         round_trips(lock_lines(&[(keys[0], 1), (keys[1], 2)])).await,
         3
@@ -82,34 +45,26 @@ async fn an_order_and_a_payment_with_lines_take_three_round_trips_each() {
     payment.lines = Some(lines);
     // The payment does not count the customer's units, because none was lost.
     for (request, round_trips) in [(limited, 3), (payment, 3)] {
-        count.store(0, Ordering::SeqCst);
-        repository.apply_order(request).await.unwrap();
-        assert_eq!(count.load(Ordering::SeqCst), round_trips);
+        assert_eq!(statements_of(request).await, round_trips);
     }
 }
 
 /// An inventory whose database is so far away that simultaneous requests wait together.
 struct Counted {
     inventory: Inventory,
-    statements: Arc<AtomicU32>,
-    _distance: Proxy,
+    meter: TrafficMeter,
 }
 
 impl Counted {
     async fn open(backend: &Backend) -> Self {
-        let statements = Arc::new(AtomicU32::new(0));
-        let (distance, url) = counting_proxy(backend, statements.clone()).await;
-        let inventory = Inventory::builder(&url)
+        let meter = TrafficMeter::start(backend).await;
+        let inventory = Inventory::builder(&meter.url)
             .locks(sim_locks())
             .open()
             .await
             .unwrap();
-        distance.set(Mode::Delay(Duration::from_millis(10)));
-        Self {
-            inventory,
-            statements,
-            _distance: distance,
-        }
+        meter.proxy.set(Mode::Delay(Duration::from_millis(10)));
+        Self { inventory, meter }
     }
 
     /// Sends 20 requests at once, and then 200 others. Fails if the second crowd needs many more
@@ -121,11 +76,10 @@ impl Counted {
     ) {
         let mut counts = Vec::new();
         for crowd in [0..20, 20..ARTICLES] {
-            self.statements.store(0, Ordering::SeqCst);
-            try_join_all(crowd.map(|number| request(number)))
-                .await
-                .unwrap();
-            counts.push(self.statements.load(Ordering::SeqCst));
+            let requests = try_join_all(crowd.map(|number| request(number)));
+            let (answers, traffic) = self.meter.during(requests).await;
+            answers.unwrap();
+            counts.push(traffic.statements);
         }
         // A query for each request would add 180. The rest allows for background jobs, and for a
         // few more transactions.
@@ -167,4 +121,36 @@ async fn two_hundred_waiting_requests_need_about_as_many_statements_as_twenty() 
         shop.assert_shared(&format!("{kind} payment"), &pay).await;
         shop.assert_shared(&format!("{kind} retry"), &pay).await;
     }
+}
+
+#[tokio::test]
+async fn a_search_by_prefix_reads_more_than_a_page_only_if_the_warehouse_lacks_the_first_skus() {
+    let backend = Backend::mariadb().await;
+    for sql in [
+        "INSERT INTO stock_skus (sku, variant_id) SELECT 10000 + seq, seq FROM seq_1_to_3000",
+        "INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock)
+            SELECT seq, seq, seq > 2900, 1, 1 FROM seq_1_to_3000",
+    ] {
+        backend.run_sql(sql).await;
+    }
+    let meter = TrafficMeter::start(&backend).await;
+    let inventory = Inventory::builder(&meter.url).open().await.unwrap();
+    // The least traffic of three searches leaves out that of background jobs.
+    let search = async |selection: Selection| {
+        let mut least = (u32::MAX, u32::MAX);
+        for _ in 0..3 {
+            let page = inventory.list(&selection, None, PageSize::clamped(50));
+            let (page, traffic) = meter.during(page).await;
+            assert_eq!(page.unwrap().items.len(), 50);
+            least = least.min((traffic.statements, traffic.packets));
+        }
+        least
+    };
+    let prefix = || Selection::sku_prefix("1");
+    let (_, anywhere) = search(prefix()).await;
+    let (_, in_warehouse) = search(prefix().warehouse(0)).await;
+    assert!(in_warehouse < 2 * anywhere, "{in_warehouse}, {anywhere}");
+    // Pages of 50 SKUs would need more than a hundred.
+    let (statements, _) = search(prefix().warehouse(1)).await;
+    assert!(statements < 20, "{statements}");
 }

@@ -1,0 +1,60 @@
+//! A locked row, or a hold that cannot expire, among other expired holds.
+
+use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
+use stock::internals::expiry::{ExpiryReport, HoldExpiry};
+
+use crate::support::backends::Backend;
+use crate::support::expiry::expired_holds;
+use crate::support::figures::figure;
+use crate::support::own_process::own_process;
+use crate::support::records::make_many;
+
+/// Ten records with two expired holds each. The earliest hold has the id 1, like its record.
+async fn shop_with_expired_holds() -> Backend {
+    let backend = Backend::mariadb().await;
+    let keys = make_many(backend.row_lock().as_ref(), 10, 2).await;
+    expired_holds(&backend, &keys, 2).await;
+    backend
+}
+
+/// Returns how many holds a pass has unlocked, and how many it has failed to.
+async fn pass(backend: &Backend) -> (u64, u64) {
+    let report = HoldExpiry::new(backend.row_lock()).pass().await;
+    let ExpiryReport {
+        expired, failed, ..
+    } = report.unwrap().unwrap();
+    (expired, failed)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_transaction_of_the_other_holds_never_waits_for_a_locked_record_or_hold() {
+    own_process!();
+    stock::internals::metrics::install();
+    let of_repository = |name: &str| figure(&format!("{name}{{repository=\"row-lock\"}}"));
+    for (table, blocked) in [("product_stocks", 2), ("stock_holds", 1)] {
+        let backend = shop_with_expired_holds().await;
+        let mut stranger = MySqlConnection::connect(&backend.url).await.unwrap();
+        let lock = format!("BEGIN; SELECT id FROM {table} WHERE id = 1 FOR UPDATE");
+        stranger.execute(AssertSqlSafe(lock)).await.unwrap();
+
+        let commits = of_repository("stock_commit_seconds_count");
+        assert_eq!(pass(&backend).await, (20 - blocked, blocked), "{table}");
+        let commits = of_repository("stock_commit_seconds_count") - commits;
+        let conflicts = of_repository("stock_conflicts_total");
+        assert_eq!((commits, conflicts), (1, 0), "{table}");
+
+        stranger.execute("ROLLBACK").await.unwrap();
+        assert_eq!(pass(&backend).await, (blocked, 0), "{table}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hold_that_cannot_expire_leaves_all_others_to_the_same_pass() {
+    let backend = shop_with_expired_holds().await;
+    let refusal = "CREATE TRIGGER refusal BEFORE UPDATE ON stock_holds FOR EACH ROW
+        IF old.id = 1 THEN SIGNAL SQLSTATE '45000'; END IF";
+    backend.run_sql(refusal).await;
+    assert_eq!(pass(&backend).await, (19, 1));
+    backend.run_sql("DROP TRIGGER refusal").await;
+    assert_eq!(pass(&backend).await, (1, 0));
+}

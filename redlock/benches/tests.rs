@@ -15,7 +15,7 @@ fn every_documented_run_of_the_lock_bench_measures_the_lock() {
     let page = Document::read("redlock/docs/benchmarks.md");
     let chart = tempfile::NamedTempFile::new().unwrap();
     let mut all = String::new();
-    for mut arguments in page.bench_arguments("redlock") {
+    for mut arguments in page.bench_arguments("redlock", None) {
         if arguments.iter().any(|argument| argument == "--chart") {
             arguments.push(format!("--chart={}", chart.path().display()));
         }

@@ -166,7 +166,7 @@ async fn the_database_of_a_service_keeps_its_lock_nodes() {
 }
 
 fn the_documented_arguments_are_valid() {
-    let runs = Document::read(PAGE).bench_arguments("stock");
+    let runs = Document::read(PAGE).bench_arguments("stock", None);
     assert!(runs.len() >= 3, "{runs:?}");
     for arguments in runs {
         Arguments::try_parse_from(["stock".to_owned()].into_iter().chain(arguments)).unwrap();

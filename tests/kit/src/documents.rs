@@ -103,12 +103,18 @@ impl Document {
         commands.map(|command| command.split_whitespace().map(str::to_owned).collect())
     }
 
-    /// The arguments after `--` of each command `cargo bench -p PACKAGE`.
+    /// The arguments after `--` of each command `cargo bench -p PACKAGE`, with `--bench NAME` or
+    /// without that option.
     #[must_use]
-    pub fn bench_arguments(&self, package: &str) -> Vec<Vec<String>> {
+    pub fn bench_arguments(&self, package: &str, name: Option<&str>) -> Vec<Vec<String>> {
+        let is_named = |words: &Vec<String>| {
+            let mut option = words.iter().skip_while(|word| *word != "--bench");
+            option.nth(1).map(String::as_str) == name
+        };
         let benches = self
             .cargo_commands()
-            .filter(|words| words.iter().take(3).eq(["bench", "-p", package]));
+            .filter(|words| words.iter().take(3).eq(["bench", "-p", package]))
+            .filter(is_named);
         benches
             .map(|words| {
                 words

@@ -71,7 +71,8 @@ async fn measure_orders_during_prune(shop: &mut Shop<'_>, expected: &str) -> any
 fn order_until(url: &str, is_over: &AtomicBool) -> anyhow::Result<Duration> {
     let (agent, mut longest) = (ureq::agent(), Duration::ZERO);
     for number in (0..).take_while(|_| !is_over.load(Ordering::SeqCst)) {
-        let lines = json!({"lines": [{"variant_id": number % 1_000 + 1, "quantity": 1}]});
+        let line = json!({"variant_id": number % 1_000 + 1, "quantity": 1});
+        let lines = json!({"request_id": format!("buyer-{number}"), "lines": [line]});
         let started = Instant::now();
         let request = agent.post(format!("{url}/v1/orders/buyer-{number}/lock"));
         request.send_json(lines)?.body_mut().read_to_vec()?;

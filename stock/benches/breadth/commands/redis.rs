@@ -64,7 +64,7 @@ async fn make_resident(shop: &Shop<'_>, count: u64) -> anyhow::Result<()> {
     for variant in 1..=count {
         let request = agent.post(format!("{}/v1/stocks/{variant}/0/lock", service.url()));
         request
-            .send_json(json!({"quantity": 1}))?
+            .send_json(json!({"request_id": format!("resident-{variant}"), "quantity": 1}))?
             .body_mut()
             .read_to_vec()?;
     }

@@ -57,6 +57,8 @@ impl MeteredServer {
 
     /// Returns the processor time so far, after the work that a commit leaves behind.
     async fn processor_time_once_idle(&self) -> anyhow::Result<Duration> {
+        let wait_for_purge = "SET GLOBAL innodb_max_purge_lag_wait = 0";
+        self.server.query("", wait_for_purge).await?;
         loop {
             let before = processor_time_of(self.process)?;
             sleep(IDLE_CHECK_INTERVAL).await;

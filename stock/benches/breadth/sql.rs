@@ -11,6 +11,9 @@ pub(crate) const RECORD: &str = "s.id, sku, s.variant_id, warehouse_id, product_
 pub(crate) const RECORDS_WITH_SKUS: &str =
     "product_stocks AS s LEFT JOIN stock_skus AS k ON k.variant_id = s.variant_id";
 
+pub(crate) const SKUS_WITH_RECORDS: &str =
+    "stock_skus AS k CROSS JOIN product_stocks AS s ON s.variant_id = k.variant_id";
+
 /// The rows of the table `incoming`, with their records.
 pub(crate) const INCOMING_RECORDS: &str = "incoming AS i
     CROSS JOIN stock_skus AS k ON k.sku = i.sku

@@ -2,10 +2,7 @@
 
 use super::{Call, LARGE, Step, USUAL};
 use crate::database::Engine;
-use crate::sql::{RECORD, RECORDS_WITH_SKUS};
-
-const SKUS_WITH_RECORDS: &str =
-    "stock_skus AS k CROSS JOIN product_stocks AS s ON s.variant_id = k.variant_id";
+use crate::sql::{RECORD, RECORDS_WITH_SKUS, SKUS_WITH_RECORDS};
 
 /// A script that prints a line for each item that the call reads.
 pub(super) fn script(step: Step, engine: Engine) -> String {

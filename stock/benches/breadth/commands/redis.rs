@@ -5,7 +5,7 @@ use serde_json::json;
 use testkit::RedisServer;
 
 use crate::shop::{Shop, sku};
-use crate::sql::{RECORD, RECORDS_WITH_SKUS};
+use crate::sql::{RECORD, SKUS_WITH_RECORDS};
 
 const ROWS: [&str; 4] = [
     "cache warm",
@@ -32,7 +32,7 @@ pub(super) async fn measure_all(shop: &mut Shop<'_>) -> anyhow::Result<()> {
             .chain(skus.iter().map(String::as_str)),
     );
     let records = format!(
-        "SELECT {RECORD} FROM {RECORDS_WITH_SKUS} WHERE sku IN ('{}');",
+        "SELECT {RECORD} FROM {SKUS_WITH_RECORDS} WHERE sku IN ('{}');",
         skus.join("','")
     );
     shop.measure_command(warm, &arguments, &(2 * count).to_string(), &records)
@@ -44,6 +44,7 @@ pub(super) async fn measure_all(shop: &mut Shop<'_>) -> anyhow::Result<()> {
         ("REDLOCK_NODES", node.url()),
         ("REDLOCK_RESTART_GUARD", "off".to_owned()),
     ]);
+    shop.run(&["locks", "adopt"], "").await?;
     make_resident(shop, count).await?;
     let residents = "SELECT * FROM product_stocks WHERE resident_epoch IS NOT NULL;";
     shop.measure_command(list, &["residents", "list"], "is written", residents)

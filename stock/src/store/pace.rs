@@ -11,7 +11,7 @@ use super::{DatabaseUrl, Store};
 const PAUSE: Duration = Duration::from_millis(110);
 
 /// How long transactions may follow each other without a pause.
-const MAX_TIME_BETWEEN_PAUSES: Duration = Duration::from_millis(100);
+const MAX_TIME_BETWEEN_PAUSES: Duration = Duration::from_millis(200);
 
 /// Tells a series of transactions when to pause. On a server, it never does.
 #[derive(Debug)]

@@ -43,13 +43,10 @@ impl NewSkus {
         }
         self.texts.sort();
         self.dates.sort();
-        let mut next = Some(0);
-        while let Some(cursor) = next {
-            let page = store.current_skus(cursor).await?;
-            for binding in &page.items {
-                self.compare_with(&binding.sku, to);
-            }
-            next = page.next;
+        let mut page = store.current_skus(None).await?;
+        while let Some(last) = page.last() {
+            page.iter().for_each(|known| self.compare_with(known, to));
+            page = store.current_skus(Some(last)).await?;
         }
         Ok(())
     }

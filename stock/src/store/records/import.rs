@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::parse_record;
 use crate::domain::operation::{Id, Operation, StockKey};
 use crate::domain::record::StockRecord;
-use crate::domain::sku::{Sku, SkuBinding};
+use crate::domain::sku::Sku;
 use crate::store::db::row::Row;
 use crate::store::db::statement::{Hex, Sql, Statement, unhex};
 use crate::store::{Page, Store, StoreError, skus};
@@ -56,9 +56,8 @@ const SELECT_STOCKED_RECORDS: Sql = Sql::portable(
     WHERE id > ? AND available_stock > 0 ORDER BY id LIMIT ?",
 );
 
-const SELECT_SKUS: Sql = Sql::portable(
-    "SELECT sku, variant_id FROM stock_skus WHERE variant_id >= ? ORDER BY variant_id LIMIT ?",
-);
+const SELECT_SKUS: Sql =
+    Sql::portable("SELECT sku FROM stock_skus WHERE sku > ? ORDER BY sku LIMIT ?");
 
 const SELECT_WAREHOUSES: Sql =
     Sql::portable("SELECT DISTINCT warehouse_id FROM product_stocks ORDER BY warehouse_id LIMIT ?");
@@ -91,6 +90,7 @@ impl Store {
         }
         // Neighbours in the index are then read together.
         wanted.sort_unstable();
+        wanted.dedup();
         let rows = wanted.iter().enumerate();
         let rows = rows.map(|(position, (sku, id))| (Hex(sku.as_str()), id.get(), position));
         let statement = Statement::new(&SELECT_RECORDS_OF_SKUS, []).bind_rows_as_json(rows);
@@ -136,17 +136,17 @@ impl Store {
         let read = |row: &Row| Ok((row.row_id()?, row.key()?));
         let found = self.query_rows(Statement::new(&SELECT_STOCKED_RECORDS, values), read);
         let (ids, items): (Vec<_>, _) = found.await?.into_iter().unzip();
-        let next = ids.last().copied().filter(|_| is_full(&ids));
+        let is_full = ids.len() as u64 == ROWS_PER_SCAN;
+        let next = ids.last().copied().filter(|_| is_full);
         Ok(Page { items, next })
     }
 
-    /// Returns a page of the current SKUs, in the order of their variants. The first cursor is 0.
-    pub(crate) async fn current_skus(&self, cursor: u64) -> Result<Page<SkuBinding>, StoreError> {
-        let statement = Statement::new(&SELECT_SKUS, [cursor, ROWS_PER_SCAN].map(Into::into));
-        let items = self.query_rows(statement, skus::parse_binding).await?;
-        let last = items.last().filter(|_| is_full(&items));
-        let next = last.map(|last| last.variant_id.get() + 1);
-        Ok(Page { items, next })
+    /// Returns the next current SKUs in their order, or none if `after` is the last one.
+    pub(crate) async fn current_skus(&self, after: Option<&Sku>) -> Result<Vec<Sku>, StoreError> {
+        let after = after.map_or("", Sku::as_str);
+        let statement = Statement::new(&SELECT_SKUS, [after.into()]).bind(ROWS_PER_SCAN);
+        let found = self.query_rows(statement, skus::parse_sku).await?;
+        Ok(found.into_iter().flatten().collect())
     }
 
     /// Returns the first warehouses that have records.
@@ -155,10 +155,6 @@ impl Store {
         self.query_rows(statement, |row| row.id("warehouse_id"))
             .await
     }
-}
-
-fn is_full<T>(page: &[T]) -> bool {
-    page.len() as u64 == ROWS_PER_SCAN
 }
 
 fn parse_stock_change(row: &Row) -> Result<(u64, StockChange), StoreError> {

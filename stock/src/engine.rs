@@ -35,7 +35,9 @@ use self::commit_loop::Queue;
 pub(crate) use self::job::{ForwardingConditions, JobError};
 pub use self::job::{Job, JobResult};
 use self::leases::LeaseQueuing;
-use self::transaction::{JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner};
+use self::transaction::{
+    AfterLockTimeout, JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner,
+};
 pub(crate) use self::waits::{Wait, WaitTimeline, Waits};
 use crate::metrics::RepositoryMetrics;
 use crate::store::{RowLockWait, Store};
@@ -116,7 +118,8 @@ impl Engine {
     async fn run_in_own_transaction(&self, job: &Job) -> JobResult {
         let leases = Leases::new();
         loop {
-            let mut outcomes = self.runner.run([job], RowLockWait::Long, &leases).await;
+            let (wait, then) = (RowLockWait::Long, AfterLockTimeout::Retry);
+            let mut outcomes = self.runner.run([job], wait, then, &leases).await;
             match outcomes.swap_remove(0) {
                 JobOutcome::KeyTaken if job.arrived.elapsed() < self.queue_timeout => {
                     tokio::time::sleep(TAKEN_KEY_RETRY_DELAY).await;
@@ -132,8 +135,8 @@ impl Engine {
         if let Err(invalid) = jobs.iter().try_for_each(|job| job.request.check()) {
             return vec![Err(invalid.into()); jobs.len()];
         }
-        let lock_wait = self.store().background_lock_wait();
-        let outcomes = self.runner.run(&jobs, lock_wait, &Leases::new()).await;
+        let (wait, then) = (self.store().background_lock_wait(), AfterLockTimeout::Fail);
+        let outcomes = self.runner.run(&jobs, wait, then, &Leases::new()).await;
         outcomes
             .into_iter()
             .map(JobOutcome::into_final_result)

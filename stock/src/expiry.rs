@@ -32,9 +32,10 @@ use crate::store::{MAX_PAGE, PageSize, StoreError};
 pub struct HoldExpiry {
     /// The repository that unlocks them.
     pub repository: Arc<dyn StockRepository>,
-    /// The time from the start of one pass to that of the next. The default is one second.
+    /// The time from the start of one pass to that of the next. After a failed request, it counts
+    /// from the end, so that another instance can take over. The default is one second.
     pub every: Duration,
-    /// How many holds share a transaction. The default is 1,000.
+    /// About how many holds share a transaction. The default is 1,000.
     pub page: PageSize,
 }
 
@@ -60,7 +61,12 @@ impl HoldExpiry {
         let mut is_failing = false;
         loop {
             let started = Instant::now();
-            let (name, error) = match self.run_pass_if_lock_is_free().await {
+            let pass = self.run_pass_if_lock_is_free().await;
+            let pause_from = match &pass {
+                Ok(Some(pass)) if !pass.has_failed_requests() => started,
+                _ => Instant::now(),
+            };
+            let (name, error) = match pass {
                 Ok(Some(Pass { error: None, .. })) => ("done", None),
                 Ok(Some(Pass { error, .. })) => ("failed", error),
                 Ok(None) => ("elsewhere", None),
@@ -77,7 +83,7 @@ impl HoldExpiry {
                 tracing::info!("unlocking expired holds works again");
                 is_failing = false;
             }
-            sleep_until(started + self.every).await;
+            sleep_until(pause_from + self.every).await;
         }
     }
 

@@ -27,7 +27,9 @@ use self::queue::QueuedJob;
 use super::error::RepositoryError;
 use super::leases::{Admission, KeyedLeaseResponse, LeaseKeeper, LeaseQueuing, LeaseResponse};
 use super::stuck_rows::{RowVersions, RowWaiter, StuckRows};
-use super::transaction::{JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner};
+use super::transaction::{
+    AfterLockTimeout, JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner,
+};
 use super::waits::Wait;
 use crate::domain::operation::StockKey;
 use crate::domain::unit_of_work::Rejection;
@@ -197,7 +199,9 @@ impl CommitLoop {
             failpoint::reached("redlocked-before-claim");
             let leases = std::mem::take(&mut selection.leases);
             let jobs: Vec<_> = selection.jobs.iter().map(|queued| &queued.job).collect();
-            let outcomes = runner.run(jobs, selection.lock_wait, &leases).await;
+            let outcomes = runner
+                .run(jobs, selection.lock_wait, AfterLockTimeout::Retry, &leases)
+                .await;
             (selection, outcomes)
         });
     }

@@ -84,6 +84,15 @@ impl JobOutcome {
     }
 }
 
+/// What happens to a batch if one of its statements has timed out waiting for a lock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum AfterLockTimeout {
+    /// It is retried like any other conflict.
+    Retry,
+    /// All its jobs fail. Each further attempt would wait again, with all their rows locked.
+    Fail,
+}
+
 /// Runs transactions on a store.
 #[derive(Debug)]
 pub(super) struct TransactionRunner {
@@ -106,6 +115,7 @@ impl TransactionRunner {
         &self,
         jobs: impl IntoIterator<Item = &Job>,
         lock_wait: RowLockWait,
+        after_lock_timeout: AfterLockTimeout,
         leases: &Leases,
     ) -> Vec<JobOutcome> {
         let mut members: Vec<_> = jobs
@@ -117,6 +127,7 @@ impl TransactionRunner {
             meters: &self.meters,
             stuck_keys: &self.stuck_keys,
             lock_wait,
+            after_lock_timeout,
             leases,
             members: members.iter_mut().collect(),
             conflicts: 0,
@@ -151,6 +162,7 @@ struct Batch<'a, 'j> {
     meters: &'a RepositoryMetrics,
     stuck_keys: &'a UncommittedUniqueKeys,
     lock_wait: RowLockWait,
+    after_lock_timeout: AfterLockTimeout,
     leases: &'a Leases,
     members: Vec<&'a mut BatchMember<'j>>,
     /// How many transactions of this batch have ended in a conflict.

@@ -1,9 +1,12 @@
 //! One pass over the expired holds, in three steps:
 //!
-//! 1. Unlock the holds whose rows are free. This waits for no row.
+//! 1. Unlock the holds whose rows are free. They are found without waiting.
 //! 2. Wait for each record that was locked, without keeping another one locked. A record that
 //!    becomes free is only *busy*, like the item of a flash sale. The others are *stuck*.
 //! 3. Unlock the holds of the busy records, in transactions that queue for them like any order.
+//!
+//! Step 1 sees only the locks on records and holds. If a page times out on another lock, such as
+//! one on the log, its holds get separate transactions, one for each set of records.
 //!
 //! Holds that cannot be unlocked are left to the next pass.
 
@@ -30,7 +33,7 @@ const WRITE_CONNECTION_DIVISOR: usize = 4;
 const MAX_STUCK_RECORDS: usize = 2;
 
 /// After this many failures with the same records, a pass leaves their further holds alone. Each
-/// failure can cost transactions of its own.
+/// failure can cost transactions of its own. One timeout is enough, because it costs a whole wait.
 const MAX_FAILURES_PER_RECORD: u32 = 100;
 
 /// The result of a pass.
@@ -75,6 +78,11 @@ impl<'a> Pass<'a> {
             pass.unlock_holds_of_busy_records(&locked, &stuck).await?;
         }
         Ok(pass)
+    }
+
+    /// Whether a request has failed, which may be the fault of this instance.
+    pub(super) fn has_failed_requests(&self) -> bool {
+        !self.failures.is_empty()
     }
 
     /// Returns the records that were locked.
@@ -147,28 +155,47 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Unlocks these holds in one transaction, which the engine splits if it fails.
     async fn unlock(&mut self, groups: &[HoldGroup]) {
         let requests = groups
             .iter()
             .filter_map(|group| Hold::request_to_expire_all(group));
-        let mut jobs = Vec::from_iter(requests.map(Job::new));
+        let mut timed_out = Vec::new();
+        for (job, result) in self.run_together(requests.map(Job::new).collect()).await {
+            if is_lock_timeout(&result) {
+                timed_out.push(job);
+            } else {
+                self.count_result(job, result);
+            }
+        }
+        timed_out.sort_by(|a, b| a.keys.cmp(&b.keys));
+        for jobs in timed_out.chunk_by(|a, b| a.keys == b.keys) {
+            for (job, result) in self.run_together(jobs.to_vec()).await {
+                self.count_result(job, result);
+            }
+        }
+    }
+
+    /// Runs these jobs in one transaction, which the engine splits if one of them makes it fail.
+    async fn run_together(&mut self, mut jobs: Vec<Job>) -> Vec<(Job, JobResult)> {
         for job in jobs.extract_if(.., |job| keeps_failing(&self.failures, job)) {
             count_holds(&mut self.report.failed, job.request.changes.len(), "failed");
         }
         if jobs.is_empty() {
-            return;
+            return Vec::new();
         }
         self.pace.pause_if_due().await;
         let results = self.repository.run_together(jobs.clone()).await;
-        for (job, result) in jobs.into_iter().zip(results) {
-            self.count_result(job, result);
-        }
+        jobs.into_iter().zip(results).collect()
     }
 
     fn count_result(&mut self, job: Job, result: JobResult) {
         let changed = [Code::HoldChanged, Code::HoldNotFound, Code::RequestConflict];
         let holds = job.request.changes.len();
+        let failures = if is_lock_timeout(&result) {
+            MAX_FAILURES_PER_RECORD
+        } else {
+            1
+        };
         match result.map_err(JobError::into_repository_error) {
             Ok(answer) if !answer.replayed => {
                 count_holds(&mut self.report.expired, holds, "expired");
@@ -178,12 +205,16 @@ impl<'a> Pass<'a> {
                 if !self.failures.contains_key(&job.keys) {
                     tracing::debug!(error = %chain(&error), keys = ?job.keys, "cannot unlock expired holds");
                 }
-                *self.failures.entry(job.keys).or_default() += 1;
+                *self.failures.entry(job.keys).or_default() += failures;
                 self.error.get_or_insert(error);
             }
             _ => count_holds(&mut self.report.changed, holds, "changed"),
         }
     }
+}
+
+fn is_lock_timeout(result: &JobResult) -> bool {
+    matches!(result, Err(JobError::Error(RepositoryError::Store(error))) if error.is_lock_timeout())
 }
 
 fn has_any_record(group: &[Hold], keys: &HashSet<StockKey>) -> bool {

@@ -47,7 +47,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::redis::{ConnectionInfo, IntoConnectionInfo, RedisResult};
-use futures_util::future::join_all;
+use futures_util::{StreamExt as _, stream};
 use redlock::Redlock;
 use tokio_util::task::TaskTracker;
 
@@ -240,7 +240,10 @@ impl StockRepository for Resident {
 
     /// All jobs wait for the same commit loop, so they share its transactions.
     fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<JobResult>> {
-        Box::pin(join_all(jobs.into_iter().map(|job| self.run(job))))
+        /// Leaves room for orders in the loop's queue.
+        const MAX_CONCURRENT_JOBS: usize = 100;
+        let results = stream::iter(jobs).map(|job| self.run(job));
+        Box::pin(results.buffered(MAX_CONCURRENT_JOBS).collect())
     }
 
     /// The record with the units that Redis has promised. Its version is the one that was written

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Batch, JobOutcome};
+use super::{AfterLockTimeout, Batch, JobOutcome};
 use crate::error_chain::chain;
 use crate::store::{RowLockWait, StoreError};
 
@@ -49,13 +49,14 @@ impl Batch<'_, '_> {
             MAX_ATTEMPTS_BEFORE_SPLIT
         };
         self.conflicts += 1;
-        if is_conflict && self.conflicts < attempts {
+        let gives_up = error.is_lock_timeout() && self.after_lock_timeout == AfterLockTimeout::Fail;
+        if is_conflict && self.conflicts < attempts && !gives_up {
             self.back_off().await;
             return vec![self];
         }
         let may_concern_one =
             is_conflict || matches!(error, StoreError::Other(_) | StoreError::Damaged { .. });
-        if is_single || !may_concern_one {
+        if is_single || gives_up || !may_concern_one {
             self.remove_jobs(|_| Some(JobOutcome::Finished(Err(error.clone().into()))));
             return Vec::new();
         }

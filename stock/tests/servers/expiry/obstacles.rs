@@ -1,7 +1,10 @@
 //! A locked row, or a hold that cannot expire, among other expired holds.
 
+use std::time::Duration;
+
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
 use stock::internals::expiry::{ExpiryReport, HoldExpiry};
+use testkit::eventually;
 
 use crate::support::backends::Backend;
 use crate::support::expiry::expired_holds;
@@ -57,4 +60,44 @@ async fn a_hold_that_cannot_expire_leaves_all_others_to_the_same_pass() {
     assert_eq!(pass(&backend).await, (19, 1));
     backend.run_sql("DROP TRIGGER refusal").await;
     assert_eq!(pass(&backend).await, (1, 0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_locked_log_costs_the_page_one_timeout_and_its_own_record_another() {
+    own_process!();
+    stock::internals::metrics::install();
+    let backend = shop_with_expired_holds().await;
+    let mut stranger = MySqlConnection::connect(&backend.url).await.unwrap();
+    let lock =
+        "BEGIN; SELECT version FROM product_stock_logs FORCE INDEX (product_stock_logs_version)
+        WHERE stock_id = 1 FOR UPDATE";
+    stranger.execute(lock).await.unwrap();
+    assert_eq!(pass(&backend).await, (18, 2));
+    assert_eq!(figure("stock_conflicts_total{repository=\"row-lock\"}"), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_whose_passes_fail_slowly_leaves_the_lock_free_between_them() {
+    let backend = Backend::mariadb().await;
+    let keys = make_many(backend.row_lock().as_ref(), 1, 1).await;
+    expired_holds(&backend, &keys, 1).await;
+    let refusal = "CREATE TRIGGER refusal BEFORE UPDATE ON stock_holds FOR EACH ROW
+        BEGIN DO SLEEP(0.5); SIGNAL SQLSTATE '45000'; END";
+    backend.run_sql(refusal).await;
+    let expiry = HoldExpiry {
+        every: Duration::from_millis(400),
+        ..HoldExpiry::new(backend.row_lock())
+    };
+    let is_free = "IS_FREE_LOCK(CONCAT('sweep:', SHA2(DATABASE(), 224)))";
+    let is_taken = format!("SELECT NOT {is_free}");
+    let stays_free = format!("SELECT {is_free} + SLEEP(0.05) + {is_free} = 2");
+    let watch = async {
+        for sql in [is_taken, stays_free] {
+            eventually(async || backend.run_sql(&sql).await == [Some(1)]).await;
+        }
+    };
+    tokio::select! {
+        () = watch => {}
+        never = expiry.run() => match never {},
+    }
 }

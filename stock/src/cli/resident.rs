@@ -132,20 +132,15 @@ async fn compare_redis_with_database(instance: &Instance) -> anyhow::Result<Comp
     let resident = resident_repository(instance)?;
     resident.wait_for_write_back(WRITE_BACK_TIMEOUT).await?;
     let mut comparison = Comparison::default();
-    let mut states = Vec::new();
     for keys in resident_keys(instance).await?.chunks(RECORDS_PER_BATCH) {
-        states.extend(resident.reconcile(keys).await?);
-    }
-    for state in states {
-        if state.agrees() {
-            comparison.agree += 1;
-        } else {
-            comparison.disagree += 1;
-            print_line(format_args!(
-                "{}: {}",
-                state.key,
-                describe_difference(&state)
-            ))?;
+        for state in resident.reconcile(keys).await? {
+            if state.agrees() {
+                comparison.agree += 1;
+            } else {
+                comparison.disagree += 1;
+                let difference = describe_difference(&state);
+                print_line(format_args!("{}: {difference}", state.key))?;
+            }
         }
     }
     comparison.refused = print_rejected_orders(resident).await?;
@@ -215,9 +210,7 @@ async fn release(instance: &Instance, named: &[StockKey], force: bool) -> anyhow
     }
     let mut released = 0;
     for keys in keys.chunks(RECORDS_PER_BATCH) {
-        let result = resident.release(keys).await;
-        released +=
-            result.with_context(|| format!("stopped after releasing {released} records"))?;
+        released += release_batch(resident, keys).await?;
     }
     print_line(format_args!("{released} records released"))?;
     Ok(ExitCode::SUCCESS)
@@ -244,6 +237,20 @@ async fn ensure_resident_in_this_redis(
 async fn resident_keys(instance: &Instance) -> anyhow::Result<Vec<StockKey>> {
     let records = all_residents(instance).await?;
     Ok(records.iter().map(|record| record.key).collect())
+}
+
+/// Returns how many records were resident. If the batch fails, releases one record after another,
+/// so that the error names the one that is at fault.
+async fn release_batch(resident: &Resident, keys: &[StockKey]) -> anyhow::Result<usize> {
+    if let Ok(released) = resident.release(keys).await {
+        return Ok(released);
+    }
+    let mut released = 0;
+    for &key in keys {
+        let result = resident.release(&[key]).await;
+        released += result.with_context(|| key.to_string())?;
+    }
+    Ok(released)
 }
 
 /// Reads all resident records from the database.

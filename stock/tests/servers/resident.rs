@@ -3,6 +3,7 @@
 mod cached_copies;
 mod crowds;
 mod epochs;
+mod failed_release;
 mod failovers;
 mod full_redis;
 mod lag;
@@ -16,4 +17,3 @@ mod restarts;
 mod rules;
 mod sync;
 mod whole_orders;
-mod wrong_redis;

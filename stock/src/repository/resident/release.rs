@@ -10,6 +10,8 @@ use std::collections::{BTreeSet, HashMap};
 use std::convert::Infallible;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
+
 use super::Resident;
 use super::redis::RELEASE_MARK_TTL_MS;
 use super::residence::{WRITE_BACK_TIMEOUT, warn_if_redis_lost_record};
@@ -28,8 +30,8 @@ impl Resident {
     ///
     /// # Errors
     ///
-    /// Returns a [`RepositoryError`] if one of the records cannot be released. All then stay
-    /// resident.
+    /// Returns a [`RepositoryError`] if one of the records cannot be released. The others may then
+    /// stay resident too.
     ///
     /// # Cancel safety
     ///
@@ -51,10 +53,10 @@ impl Resident {
     ) -> Result<Option<StockKey>, RepositoryError> {
         let mut rows = self.read_database_rows(keys).await?;
         rows.retain(|row| row.resident_epoch.is_some());
-        let keys = Vec::from_iter(rows.iter().map(|row| row.record.key));
-        let in_redis = self.redis.read_rows_and_stream_units(&keys).await?;
+        let read = |row: &StockRow| self.redis.read_record_state(row.record.key);
+        let in_redis = try_join_all(rows.iter().map(read)).await?;
         let mut both = rows.iter().zip(in_redis);
-        let missing = both.find(|(row, (seen, _))| seen.epoch != row.resident_epoch);
+        let missing = both.find(|(row, seen)| seen.epoch != row.resident_epoch);
         Ok(missing.map(|(row, _)| row.record.key))
     }
 

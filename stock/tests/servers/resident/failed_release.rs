@@ -1,4 +1,4 @@
-//! `stock residents release` with another Redis than that of the instances.
+//! `stock residents release` with another Redis than that of the instances, or a failing record.
 
 use stock::internals::repository::StockRepository;
 use testkit::RedisServer;
@@ -55,4 +55,29 @@ async fn residents_release_with_the_wrong_redis_db_fails_unless_forced() {
         (kept.resident_epoch, kept.record.levels.locked()),
         (None, 1)
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn residents_release_stops_at_a_failing_record_and_names_it() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open_lagging(&backend, &redis).await;
+    let keys = records::make_many(&resident, 2, 1).await;
+    for key in &keys {
+        resident.change(lock(*key, 1)).await.unwrap();
+    }
+    drop(resident);
+    let refusal = "CREATE TRIGGER refusal BEFORE UPDATE ON product_stocks
+        WHEN old.id = 2 AND new.resident_epoch IS NULL BEGIN SELECT RAISE(ABORT, 'refused'); END";
+    backend.run_sql(refusal).await;
+    let port = redis.port().to_string();
+    let settings = [
+        ("DATABASE_URL", &*backend.url),
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &*port),
+    ];
+    let failed = run(&["residents", "release"], &settings).await;
+    let said = String::from_utf8_lossy(&failed.stderr);
+    assert!(said.contains(&keys[1].to_string()), "{failed:?}");
+    let left = backend.run_sql("SELECT id FROM product_stocks WHERE resident_epoch IS NOT NULL");
+    assert_eq!(left.await, [Some(2)]);
 }

@@ -1,7 +1,8 @@
 //! Pages of records.
 //!
-//! Each statement names its index. Otherwise a database may prefer the primary key, because it
-//! matches the list's order, and read the whole table. A NULL warehouse matches all warehouses.
+//! A statement with a filter names its indexes. Otherwise a database may prefer the primary key,
+//! because it matches the list's order, and read the whole table. A NULL warehouse matches all
+//! warehouses.
 
 use std::ops::Range;
 use std::time::Instant;
@@ -64,11 +65,16 @@ const SELECT_IN_WAREHOUSE: Sql = select_with_skus!(
 
 /// A server may choose between the two indexes. For a warehouse that has most of the records, it
 /// scans the range of ids several times faster than it follows the warehouse's index.
+///
+/// NOTE: the warehouse is a range, because with `=`, MariaDB may read all its records for each
+/// page.
 const SELECT_LOW_STOCK_IN_WAREHOUSE: Sql = select_with_skus!(
     "FROM product_stocks AS s FORCE INDEX (PRIMARY, product_stocks_warehouse)
-        WHERE available_stock < ? AND warehouse_id = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?",
+        WHERE available_stock < ? AND warehouse_id >= ? AND warehouse_id <= ? AND id > ? AND id <= ?
+        ORDER BY id LIMIT ?",
     "FROM product_stocks AS s INDEXED BY product_stocks_warehouse
-        WHERE available_stock < ? AND warehouse_id = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?"
+        WHERE available_stock < ? AND warehouse_id = ? AND warehouse_id = ? AND id > ? AND id <= ?
+        ORDER BY id LIMIT ?"
 );
 
 const SELECT_NEXT_RECORD_ID: Sql =
@@ -217,7 +223,7 @@ fn search_statement(search: &RecordSearch<'_>) -> Statement<'static> {
         }
         Filter::All => Statement::new(&SELECT_ALL, []),
         Filter::AvailableBelow(units) if warehouse_id.is_some() => {
-            narrowed(&SELECT_LOW_STOCK_IN_WAREHOUSE, *units)
+            narrowed(&SELECT_LOW_STOCK_IN_WAREHOUSE, *units).bind(warehouse_id)
         }
         Filter::AvailableBelow(units) => Statement::new(&SELECT_LOW_STOCK, [(*units).into()]),
         Filter::Variant(id) => narrowed(&SELECT_BY_VARIANT, id.get()),

@@ -36,7 +36,7 @@ impl Reconciliation {
 }
 
 impl Resident {
-    /// Compares Redis and the database, for those of the records that are resident.
+    /// Compares Redis and the database. Skips records that are not resident.
     ///
     /// # Errors
     ///

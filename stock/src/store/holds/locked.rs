@@ -49,7 +49,7 @@ impl Store {
 }
 
 impl Transaction {
-    /// Locks those of the rows that are free, and returns the others.
+    /// Locks the rows that are free, and returns the others.
     async fn lock_free_rows(&mut self, holds: &[&Hold]) -> Result<LockedRows, StoreError> {
         let keys = sorted_distinct(holds.iter().map(|hold| hold.key));
         let mut locked = LockedRows {

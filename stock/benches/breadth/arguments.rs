@@ -2,9 +2,8 @@
 
 use std::path::PathBuf;
 
-use clap::{Parser, value_parser};
+use clap::{Parser, ValueEnum, value_parser};
 
-use crate::calls::Call;
 use crate::database::Engine;
 
 /// Times the commands, routes and calls of `stock` against set-based SQL.
@@ -35,6 +34,21 @@ pub(crate) struct Arguments {
     /// Passed by `cargo bench`.
     #[arg(long, hide = true)]
     bench: bool,
+}
+
+/// A route, which is also a call of the library.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Call {
+    List,
+    Prefix,
+    PrefixInWarehouse,
+    LowStock,
+    LowStockInWarehouse,
+    Levels,
+    Changes,
+    Count,
+    Basket,
+    Create,
 }
 
 impl Arguments {

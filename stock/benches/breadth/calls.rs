@@ -7,8 +7,9 @@ mod http;
 pub(crate) mod library;
 
 use anyhow::ensure;
-use clap::ValueEnum;
+use clap::ValueEnum as _;
 
+use crate::arguments::Call;
 use crate::meter::{self, Cost};
 use crate::shop::{Shop, scattered_variant, sku};
 
@@ -17,20 +18,6 @@ const LARGE: u64 = 1_000;
 
 /// The size of the other pages.
 const USUAL: u64 = 100;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Call {
-    List,
-    Prefix,
-    PrefixInWarehouse,
-    LowStock,
-    LowStockInWarehouse,
-    Levels,
-    Changes,
-    Count,
-    Basket,
-    Create,
-}
 
 /// One call of a row.
 #[derive(Debug, Clone, Copy)]
@@ -56,8 +43,7 @@ impl Call {
         }
     }
 
-    /// The steps of the routes and those of the library have different numbers, so that each
-    /// changes something.
+    /// Each interface gets its own step numbers, so that every step changes something.
     fn steps(self, interface: Interface, records: u64) -> impl Iterator<Item = Step> {
         let count = match self {
             Self::Basket | Self::Create => 10,

@@ -18,7 +18,7 @@ use super::db::sqlite;
 use super::db::statement::Statement;
 use super::shared_query::SharedQuery;
 use super::watermark::LogWatermark;
-use super::{DatabaseUrl, Page, PageSize, RowLockWait, StoreError, Transaction};
+use super::{DatabaseUrl, Page, PageSize, StoreError, Transaction};
 use crate::domain::hold::Hold;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::Audit;
@@ -157,16 +157,6 @@ impl Store {
     /// Whether two transactions can be open at once.
     pub(crate) fn has_several_write_connections(&self) -> bool {
         self.max_write_connections() > 1
-    }
-
-    /// How long background work waits for a locked row. With a single connection, all clients wait
-    /// too.
-    pub(crate) fn background_lock_wait(&self) -> RowLockWait {
-        if self.has_several_write_connections() {
-            RowLockWait::Medium
-        } else {
-            RowLockWait::Short
-        }
     }
 
     /// How many transactions can be open at once.

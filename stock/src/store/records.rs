@@ -90,6 +90,16 @@ impl SqlForOneOrSeveralKeys {
 }
 
 impl Store {
+    /// How long background work waits for a locked row. With a single connection, all clients wait
+    /// too.
+    pub(crate) fn background_lock_wait(&self) -> RowLockWait {
+        if self.has_several_write_connections() {
+            RowLockWait::Medium
+        } else {
+            RowLockWait::Short
+        }
+    }
+
     /// The row of a record, or `None` if there is none. Locks nothing.
     pub async fn read(&self, key: StockKey) -> Result<Option<StockRow>, StoreError> {
         Ok(self.read_many(&[key]).await?.pop())

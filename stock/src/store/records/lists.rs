@@ -77,9 +77,6 @@ const SELECT_LOW_STOCK_IN_WAREHOUSE: Sql = select_with_skus!(
         ORDER BY id LIMIT ?"
 );
 
-const SELECT_NEXT_RECORD_ID: Sql =
-    Sql::portable("SELECT id FROM product_stocks WHERE id > ? ORDER BY id LIMIT 1");
-
 /// SQLite's index on the key has no name, so it cannot be forced. Instead, the unary plus stops
 /// SQLite from using the primary key.
 const SELECT_BY_VARIANT: Sql = select_with_skus!(
@@ -143,7 +140,7 @@ impl Store {
         after: Option<u64>,
         size: PageSize,
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
-        let mut after = after.unwrap_or(0);
+        let after = after.unwrap_or(0);
         if !matches!(search.filter, Filter::AvailableBelow(_)) {
             let statement = search_statement(search).bind(after);
             return self
@@ -151,7 +148,8 @@ impl Store {
                 .await;
         }
         let mut found = Vec::new();
-        loop {
+        let mut next = self.cursor_before_next_record(search, after).await?;
+        while let Some(after) = next {
             let last = after.saturating_add(IDS_SCANNED_PER_LOW_STOCK_QUERY);
             let missing = u64::from(size.get()) + 1 - found.len() as u64;
             let statement = search_statement(search)
@@ -162,17 +160,27 @@ impl Store {
             if found.len() > size.get() as usize || last == u64::MAX {
                 return Ok(Page::new(found, size, record_id));
             }
-            let next = self.query_rows(
-                Statement::new(&SELECT_NEXT_RECORD_ID, [last.into()]),
-                Row::row_id,
-            );
-            let next = next.await?.pop().map(|id| id - 1);
-            let is_late = Instant::now() >= search.until;
-            match next {
-                Some(next) if !is_late => after = next,
-                next => return Ok(Page { items: found, next }),
+            next = self.cursor_before_next_record(search, last).await?;
+            if Instant::now() >= search.until {
+                break;
             }
         }
+        Ok(Page { items: found, next })
+    }
+
+    /// Moves a cursor past unused ids and other warehouses' records, or returns `None` at the end.
+    async fn cursor_before_next_record(
+        &self,
+        search: &RecordSearch<'_>,
+        after: u64,
+    ) -> Result<Option<u64>, StoreError> {
+        let unfiltered = RecordSearch {
+            filter: &Filter::All,
+            ..*search
+        };
+        let statement = search_statement(&unfiltered).bind(after).bind(1_u64);
+        let mut next = self.query_rows(statement, Row::row_id).await?;
+        Ok(next.pop().map(|id| id - 1))
     }
 
     /// Returns a page of these variants' records, ordered by id. If `warehouse_id` is `None`, all

@@ -9,7 +9,7 @@
 # TLS to databases and lock nodes, mount the certificates of the authorities (SSL_CERT_FILE).
 
 ARG BASE=debian:bookworm-slim
-ARG RUST=rust:1.95-slim-bookworm
+ARG RUST=rust:1.100-slim-bookworm
 
 FROM ${BASE} AS base
 RUN useradd --system --uid 10001 --home-dir /var/lib/stock --create-home stock

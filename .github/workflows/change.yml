@@ -19,7 +19,7 @@ jobs:
         command: [lint, test, test --long]
     runs-on: ubuntu-24.04
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Tests kill processes, whose orphans need a parent.
       options: --init
     timeout-minutes: 90

@@ -15,10 +15,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        check: [features, oldest-rust, oldest-dependencies, advisories, beside]
+        check: [features, oldest-dependencies, advisories, beside]
     runs-on: ubuntu-24.04
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init
     timeout-minutes: 180
     steps:
@@ -28,8 +28,8 @@ jobs:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: ./.github/actions/setup
-      - if: matrix.check == 'oldest-rust'
-        run: rustup toolchain install 1.88 --profile minimal
+        with:
+          key: ${{ matrix.check }}
       - run: cargo xtask prerelease ${{ matrix.check }}
 
   # These checks start containers, so they cannot run inside one.

@@ -41,7 +41,7 @@ jobs:
       # Programs built on the runner itself would need its newer glibc.
       - name: Build the archive on Debian 12
         env:
-          RUSTUP_TOOLCHAIN: 1.95.0
+          RUSTUP_TOOLCHAIN: 1.100.1
         run: |
           docker run --rm --env RUSTUP_TOOLCHAIN --volume "$PWD:/build" --workdir /build \
             "rust:$RUSTUP_TOOLCHAIN-bookworm" cargo xtask archive --tag "$GITHUB_REF_NAME"

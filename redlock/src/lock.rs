@@ -2,6 +2,10 @@
 
 mod acquire;
 mod any;
+#[expect(
+    clippy::result_large_err,
+    reason = "attempts often fail under contention, and a box would allocate for each"
+)]
 mod attempt;
 mod errors;
 pub(crate) mod guard;

@@ -12,7 +12,7 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use self::nodes::Nodes;
 use crate::error::{Cause, NodeError, NodeFailure};
@@ -40,7 +40,7 @@ pub(crate) enum WaitUntil {
 
 /// The response of each node, once it has arrived. With a single node, the list needs no
 /// allocation.
-type Responses = SmallVec<[Option<Response>; 1]>;
+type Responses = SmallVec<Option<Response>, 1>;
 
 /// A callback that runs once when a release is decided or split, even if no task is waiting. A
 /// split is enough, because a node that rejects a release does not have the key either. The
@@ -97,7 +97,7 @@ impl State {
 impl Round {
     fn new(nodes: usize, on_decided: Option<OnDecided>) -> Self {
         let state = State {
-            responses: smallvec![None; nodes],
+            responses: std::iter::repeat_n(None, nodes).collect(),
             tally: Tally::new(nodes),
             on_decided,
             waiter: None,

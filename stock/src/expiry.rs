@@ -13,7 +13,6 @@
 mod pages;
 mod pass;
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,7 +54,7 @@ impl HoldExpiry {
     /// # Cancel safety
     ///
     /// Cancel-safe. Another instance then gets the lock.
-    pub async fn run(&self) -> Infallible {
+    pub async fn run(&self) -> ! {
         // Remember whether the last pass failed, so that a long database outage is logged only
         // once.
         let mut is_failing = false;

@@ -14,7 +14,6 @@ mod problem;
 mod record;
 mod server;
 
-use std::convert::Infallible;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -113,7 +112,7 @@ impl BoundListener {
     }
 
     /// Serves probes until the future is dropped. Other requests wait for [`open`](Self::open).
-    pub(crate) async fn serve_probes(&mut self) -> Infallible {
+    pub(crate) async fn serve_probes(&mut self) -> ! {
         self.listener.accept_forever().await
     }
 

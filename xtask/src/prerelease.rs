@@ -10,9 +10,6 @@ use crate::command::{announce, cargo, root, run, succeeds};
 use crate::shared_servers::{Kind, SharedServers};
 use crate::{containers, features, needs, oldest_dependencies, python, release, setup, suites};
 
-/// The oldest version of Rust that `redlock` supports.
-const OLDEST_RUST: &str = "1.88";
-
 /// Where `cargo deny` gets the advisories.
 const ADVISORIES: &str = "https://github.com/RustSec/advisory-db";
 
@@ -29,8 +26,6 @@ enum Check {
     /// Clippy on each crate alone, and on each feature alone, and the documentation as users get
     /// it.
     Features,
-    /// `redlock` builds with the oldest Rust that it supports.
-    OldestRust,
     /// The tests of `redlock` with the oldest dependencies that it allows.
     OldestDependencies,
     /// No dependency has a security advisory.
@@ -93,7 +88,6 @@ impl Check {
     fn outcome(self) -> Outcome {
         match self {
             Self::Features => features::check().into(),
-            Self::OldestRust => build_with_oldest_rust(),
             Self::OldestDependencies => oldest_dependencies::check().into(),
             Self::Advisories => check_advisories(),
             Self::Beside => release::run_beside().into(),
@@ -108,23 +102,6 @@ impl From<anyhow::Result<()>> for Outcome {
     fn from(result: anyhow::Result<()>) -> Self {
         result.map_or_else(Self::Failed, |()| Self::Passed)
     }
-}
-
-fn build_with_oldest_rust() -> Outcome {
-    let old_cargo = || {
-        let mut rustup = Command::new("rustup");
-        rustup
-            .args(["run", OLDEST_RUST, "cargo"])
-            .current_dir(root());
-        rustup
-    };
-    if !succeeds(old_cargo().arg("--version"), Duration::from_secs(30)) {
-        return Outcome::NotRun(format!(
-            "it needs `rustup toolchain install {OLDEST_RUST} --profile minimal`"
-        ));
-    }
-    let features = "--features=cli,metrics,sim";
-    run(old_cargo().args(["build", "--locked", "-p", "redlock", features])).into()
 }
 
 fn check_advisories() -> Outcome {

@@ -252,11 +252,12 @@ impl Redlock {
 /// own value, and how many milliseconds earlier than the key it expires.
 fn parse_reader_owners(value: &[u8], remaining: Duration) -> Vec<String> {
     let lines: Vec<_> = value.split(|byte| *byte == b'\n').skip(1).collect();
-    let owner = |reader: &[&[u8]]| {
-        let early = str::from_utf8(reader[1]).ok()?.parse().ok()?;
-        (Duration::from_millis(early) < remaining).then(|| owner_of(reader[0]))
+    let owner = |[value, early]: &[&[u8]; 2]| {
+        let early = str::from_utf8(early).ok()?.parse().ok()?;
+        (Duration::from_millis(early) < remaining).then(|| owner_of(value))
     };
-    lines.chunks_exact(2).filter_map(owner).collect()
+    let (readers, _) = lines.as_chunks();
+    readers.iter().filter_map(owner).collect()
 }
 
 fn node_state_if_held(key: KeyState, max_ttl: Duration) -> Option<NodeState> {

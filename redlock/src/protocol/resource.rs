@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use crate::protocol::fencing::{COUNTER_KEY_PREFIX, companion_key, counter_key};
 use crate::protocol::limits::DEFAULT_REMEMBER_TOKENS;
@@ -73,7 +73,7 @@ pub struct Resource {
 
 /// A list of names or keys. Most resources have just one, which is stored without allocating a
 /// list.
-type Names = SmallVec<[String; 1]>;
+type Names = SmallVec<String, 1>;
 
 impl Resource {
     fn new(mut names: Names) -> Self {
@@ -147,13 +147,13 @@ impl std::fmt::Display for Resource {
 
 impl From<&str> for Resource {
     fn from(name: &str) -> Self {
-        Self::new(smallvec![name.to_owned()])
+        Self::new([name.to_owned()].into())
     }
 }
 
 impl From<String> for Resource {
     fn from(name: String) -> Self {
-        Self::new(smallvec![name])
+        Self::new([name].into())
     }
 }
 

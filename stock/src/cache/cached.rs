@@ -1,6 +1,5 @@
 //! A repository with the cache in front of it.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -37,7 +36,7 @@ const SECOND_INVALIDATION_DELAY: Duration = Duration::from_secs(30);
 pub struct Cached {
     inner: Arc<dyn StockRepository>,
     pub(super) shared: Arc<Shared>,
-    _task: Option<Arc<AbortOnDropHandle<RedisResult<Infallible>>>>,
+    _task: Option<Arc<AbortOnDropHandle<RedisResult<!>>>>,
 }
 
 impl Cached {

@@ -5,7 +5,6 @@
 //! other instances arrive too. The heartbeat writes a key, because a Redis that rejects writes does
 //! not pass changes on either.
 
-use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -38,7 +37,7 @@ pub(super) async fn run(
     shared: Arc<Shared>,
     address: RedisAddress,
     settings: Settings,
-) -> RedisResult<Infallible> {
+) -> RedisResult<!> {
     let info = address.into_connection_info()?;
     let mut failures = ReconnectBackoff::default();
     loop {
@@ -57,7 +56,7 @@ async fn run_session(
     shared: &Arc<Shared>,
     info: &ConnectionInfo,
     settings: &Settings,
-) -> RedisResult<Infallible> {
+) -> RedisResult<!> {
     // Give the message handler a weak reference, so that the connection does not keep the cache
     // alive.
     let weak = Arc::downgrade(shared);
@@ -89,7 +88,7 @@ async fn send_heartbeats(
     shared: &Shared,
     interval: Duration,
     mut connection: MultiplexedConnection,
-) -> RedisResult<Infallible> {
+) -> RedisResult<!> {
     loop {
         shared.clear_if_new_generation(shared.redis.heartbeat(&mut connection).await?);
         clear_caches_if_needed(&shared.data_losses, shared, &mut connection).await?;
@@ -102,7 +101,7 @@ async fn send_heartbeats(
 async fn send_pending_writes_forever(
     shared: &Shared,
     mut connection: MultiplexedConnection,
-) -> RedisResult<Infallible> {
+) -> RedisResult<!> {
     let outcomes =
         |outcome: &'static str| counter!("stock_cache_writes_total", "outcome" => outcome);
     let (written, older) = (outcomes("written"), outcomes("older"));

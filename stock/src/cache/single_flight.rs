@@ -1,6 +1,5 @@
 //! Lets concurrent callers that miss the same record share one database read.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use quick_cache::sync::Cache;
@@ -37,7 +36,7 @@ impl SingleFlight {
             self.stop_sharing(key);
             read
         };
-        let new = || Ok::<_, Infallible>(Arc::default());
+        let new = || Ok::<_, !>(Arc::default());
         let Ok(shared) = self.0.get_or_insert_with(&key, new);
         shared.get_or_init(|| read).await.clone()
     }

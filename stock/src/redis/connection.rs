@@ -1,7 +1,6 @@
 //! Connections to the Redis that instances share, for the cache and for resident records.
 
 use std::collections::{HashMap, HashSet};
-use std::convert::Infallible;
 use std::time::Duration;
 
 use redis::aio::MultiplexedConnection;
@@ -66,7 +65,7 @@ impl Connection {
                 }
                 _ => {}
             }
-            Ok::<(), Infallible>(())
+            Ok::<(), !>(())
         };
         let config = AsyncConnectionConfig::new().set_connection_timeout(Some(response_timeout));
         let config = config

@@ -200,7 +200,7 @@ fn secrets_never_appear_in_settings_errors_debug_output_or_config_listing() {
             ),
             ("REDIS_HOST", format!("redis://:{secret}@h")),
             ("REDIS_PASSWORD", secret.clone()),
-            ("STOCK_API_TOKEN", secret.clone()),
+            ("STOCK_API_TOKEN", secret),
         ] {
             let understood = with(variable, &value)
                 .map_or_else(|message| message, |settings| format!("{settings:?}"));

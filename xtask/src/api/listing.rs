@@ -40,11 +40,11 @@ fn lines(docs: &Crate, listed: &Crate) -> anyhow::Result<Lines> {
         .build()?;
     let mut lines = Lines::new();
     for public in api.items() {
-        let Some(item) = docs.index.get(&public.id()) else {
+        let Some(item) = docs.index.get(&Id(public.id().0)) else {
             lines.insert(public.to_string());
             continue;
         };
-        let parent = public.parent_id().and_then(|id| docs.index.get(&id));
+        let parent = public.parent_id().and_then(|id| docs.index.get(&Id(id.0)));
         let parent = parent.map(|parent| &parent.inner);
         if !is_promise(item, parent) {
             continue;

@@ -10,7 +10,6 @@ mod target;
 mod terminal;
 pub(crate) mod watchdog;
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
@@ -189,7 +188,7 @@ async fn keep_warning_of_second_holder_risk(
     redlock: &Redlock,
     printed: &mut Vec<String>,
     output: Output,
-) -> Infallible {
+) -> ! {
     loop {
         print_new_warnings(redlock, printed, output);
         sleep(NODE_WARNING_POLL_INTERVAL).await;

@@ -74,7 +74,7 @@ impl Slots {
     pub(super) fn try_take(&self) -> Option<Slot> {
         let one_more = |taken| (taken < self.capacity).then(|| taken + 1);
         self.taken
-            .fetch_update(Ordering::AcqRel, Ordering::Acquire, one_more)
+            .try_update(Ordering::AcqRel, Ordering::Acquire, one_more)
             .ok()?;
         Some(Slot(Arc::clone(&self.taken)))
     }

@@ -5,7 +5,6 @@
 //! alive. So a silent connection requests spares at growing intervals. Each retry of a renewal
 //! requests one too, because its lease may expire before the next interval is over.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -87,7 +86,7 @@ impl StallTracker {
 
     /// Requests spare connections for as long as a stall lasts. This runs alongside an open
     /// connection.
-    pub(super) async fn request_spares_while_stalled(&self) -> Infallible {
+    pub(super) async fn request_spares_while_stalled(&self) -> ! {
         let due = |state: &ActiveStall| next_spare_at(state.since, state.asked_at);
         loop {
             let due_at = self.state.lock().as_ref().map(due);

@@ -1,6 +1,5 @@
 //! `run` on a node that has lost keys, or keeps losing them.
 
-use std::convert::Infallible;
 use std::process::Output;
 use std::time::Instant;
 
@@ -31,7 +30,7 @@ async fn aged_server() -> RedisServer {
     server
 }
 
-async fn keep_evicting(server: &RedisServer) -> Infallible {
+async fn keep_evicting(server: &RedisServer) -> ! {
     loop {
         server.evict().await.unwrap();
         tokio::time::sleep(SECOND / 10).await;

@@ -1,7 +1,6 @@
 //! Kills and restarts instances, both periodically and when a visitor of the control room asks for
 //! it.
 
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -49,7 +48,7 @@ impl<'a> Crashes<'a> {
     }
 
     /// Repeatedly kills and restarts the writer. Pauses while a visitor keeps an instance down.
-    pub(super) async fn keep_crashing_the_writer(&self) -> Infallible {
+    pub(super) async fn keep_crashing_the_writer(&self) -> ! {
         sleep(FIRST_CRASH_DELAY).await;
         loop {
             sleep(WRITER_POLL_INTERVAL).await;
@@ -73,7 +72,7 @@ impl<'a> Crashes<'a> {
     pub(super) async fn handle_visitor_commands(
         &self,
         mut commands: Receiver<InstanceCommand>,
-    ) -> Infallible {
+    ) -> ! {
         loop {
             match commands.recv().await {
                 Ok(InstanceCommand::Kill(index)) if index < INSTANCE_COUNT => self.kill(index),

@@ -1,6 +1,5 @@
 //! Waits for the lock nodes of the protected sale, makes them fail, and reports their failures.
 
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -88,14 +87,14 @@ impl<'a> Nodes<'a> {
 
     /// Stops and restarts one in-process node after another. Pauses while a visitor keeps a node
     /// from voting.
-    pub(super) async fn inject_failures(&self) -> Infallible {
+    pub(super) async fn inject_failures(&self) -> ! {
         loop {
             sleep_between_faults().await;
             if self.service.nodes().iter().any(|(_, state)| *state != "up") {
                 continue;
             }
             let Some(node) = self.locks.local.choose(&mut rand::rng()) else {
-                return std::future::pending().await;
+                std::future::pending::<!>().await
             };
             node.kill();
             sleep_between_faults().await;
@@ -108,7 +107,7 @@ impl<'a> Nodes<'a> {
     }
 
     /// Reports which nodes fail and come back, and whether selling continues.
-    pub(super) async fn report_node_state_changes(&self) -> Infallible {
+    pub(super) async fn report_node_state_changes(&self) -> ! {
         let mut seen = self.service.nodes();
         loop {
             tokio::time::sleep(NODE_POLL_INTERVAL).await;

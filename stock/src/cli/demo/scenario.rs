@@ -1,6 +1,5 @@
 //! Runs the demo from start to finish: first the unprotected sale, and then the protected one.
 
-use std::convert::Infallible;
 use std::io::IsTerminal as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -187,7 +186,7 @@ impl Scenario<'_> {
     }
 
     /// Shows the figures and the writer, on the terminal and in the control room.
-    async fn show_progress(&self, sale: &Sale, unprotected: &Figures) -> Infallible {
+    async fn show_progress(&self, sale: &Sale, unprotected: &Figures) -> ! {
         let text = self.protected_sale_explanation();
         let mut writer = None;
         let mut rate = 0;
@@ -224,7 +223,7 @@ fn current_figures(title: &'static str, item: &Item) -> Figures {
 }
 
 /// Makes lock nodes fail during the sale, if there are any.
-async fn fail_nodes(nodes: Option<&Nodes<'_>>) -> Infallible {
+async fn fail_nodes(nodes: Option<&Nodes<'_>>) -> ! {
     match nodes {
         Some(nodes) => tokio::select! {
             never = nodes.inject_failures() => never,
@@ -235,7 +234,7 @@ async fn fail_nodes(nodes: Option<&Nodes<'_>>) -> Infallible {
 }
 
 /// Cancels `end` after `time`, or never if `time` is `None`.
-async fn end_after(time: Option<Duration>, end: &CancellationToken) -> Infallible {
+async fn end_after(time: Option<Duration>, end: &CancellationToken) -> ! {
     if let Some(time) = time {
         sleep(time).await;
         end.cancel();

@@ -7,7 +7,6 @@
 //! missing, the stream may still contain orders for that record.
 
 use std::collections::{BTreeSet, HashMap};
-use std::convert::Infallible;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
@@ -88,7 +87,7 @@ impl Resident {
         outcome
     }
 
-    async fn keep_renewing_release_marks(&self, keys: &[StockKey]) -> Infallible {
+    async fn keep_renewing_release_marks(&self, keys: &[StockKey]) -> ! {
         loop {
             tokio::time::sleep(RELEASE_MARK_RENEWAL_INTERVAL).await;
             // Ignore a failed renewal. The mark may expire, and an order may move the record back

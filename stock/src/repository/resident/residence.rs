@@ -6,7 +6,6 @@
 //! fencing token, so that a transaction that read the row earlier cannot overwrite it.
 
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -131,7 +130,7 @@ impl Resident {
         if let Some(epoch) = self.residences.epoch(key) {
             return Ok(epoch);
         }
-        let new = || Ok::<_, Infallible>(Arc::default());
+        let new = || Ok::<_, !>(Arc::default());
         let Ok(load) = self.residences.loads.get_or_insert_with(&key, new);
         let _loading = load.lock().await;
         loop {

@@ -3,8 +3,6 @@
 //!
 //! NOTE: an `operation_id` must not change, because generated clients name their methods after it.
 
-use std::convert::Infallible;
-
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
@@ -51,7 +49,7 @@ async fn read_room(State(app): State<App>) -> Json<Snapshot> {
     responses((status = 200, description = "An endless stream of events", body = String, content_type = "text/event-stream")))]
 async fn watch(
     State(app): State<App>,
-) -> Result<Sse<impl Stream<Item = Result<Event, Infallible>>>, Problem> {
+) -> Result<Sse<impl Stream<Item = Result<Event, !>>>, Problem> {
     let permit = app.acquire_control_room_permit()?;
     let snapshots = app.room.snapshots.clone();
     let events = stream::unfold((snapshots, true), move |(mut snapshots, is_first)| {

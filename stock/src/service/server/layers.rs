@@ -7,7 +7,6 @@ mod meters;
 mod request_body;
 mod slow_requests;
 
-use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Instant;
@@ -88,7 +87,7 @@ impl MiddlewareState {
     async fn handle_with_cors(&self, cors: &CorsLayer, request: Request, next: Next) -> Response {
         let handle = service_fn(|request| {
             self.authorize_and_run_handler(request, next.clone())
-                .map(Ok::<_, Infallible>)
+                .map(Ok::<_, !>)
         });
         cors.layer(handle).oneshot(request).await.into_response()
     }

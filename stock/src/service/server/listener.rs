@@ -4,7 +4,6 @@ mod activity;
 mod connection;
 mod slots;
 
-use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -66,7 +65,7 @@ impl Listener {
 
     /// Accepts connections until the future is dropped. Connections that are already open keep
     /// being served.
-    pub(in crate::service) async fn accept_forever(&mut self) -> Infallible {
+    pub(in crate::service) async fn accept_forever(&mut self) -> ! {
         loop {
             if let Err(error) = self.accept_one().await {
                 tracing::warn!(error = %chain(&error), "failed to accept a connection");

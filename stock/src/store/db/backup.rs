@@ -7,7 +7,6 @@
 
 mod scratch;
 
-use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -122,7 +121,7 @@ async fn write_verified_snapshot(
     checked
 }
 
-async fn report_size(copy: &Path, progress: impl Fn(BackupStep)) -> Infallible {
+async fn report_size(copy: &Path, progress: impl Fn(BackupStep)) -> ! {
     loop {
         let bytes = fs::metadata(copy).map_or(0, |file| file.len());
         progress(BackupStep::Copying { bytes });

@@ -1,6 +1,5 @@
 //! A fake service: the page's own files, and a stream with events from the test.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 
@@ -79,7 +78,7 @@ fn listen(said: &broadcast::Sender<Option<String>>, status: &AtomicU16) -> Respo
     }
     let heard = stream::unfold(said.subscribe(), async |mut said| {
         let text = said.recv().await.ok()??;
-        Some((Ok::<_, Infallible>(text), said))
+        Some((Ok::<_, !>(text), said))
     });
     (
         [(CONTENT_TYPE, "text/event-stream")],

@@ -77,7 +77,7 @@ pub async fn serve() -> anyhow::Result<()> {
 
 async fn work(orders: &Orders, ledger: &Ledger, manager: &LockManager) {
     let mut rng = StdRng::seed_from_u64(orders.seed);
-    for section in 0.. {
+    for section in 0..u64::MAX {
         let key = orders.keys[rng.random_range(0..orders.keys.len())].clone();
         tell(&Event::Asked {
             at: now(),

@@ -142,7 +142,7 @@ impl Locks {
                     let writes = open
                         .remove(&(client, section))
                         .is_some_and(|(.., reads)| !reads);
-                    passed_over.extend(Some(name).filter(|_| writes && why == PASSED_OVER));
+                    passed_over.extend((writes && why == PASSED_OVER).then_some(name));
                     *reasons.entry(why).or_default() += 1;
                 }
             }

@@ -22,7 +22,6 @@ macro_rules! tests {
 
 /// Lists or runs the tests as the command line says. They belong to the tier `system`, and are
 /// ignored unless they are `enabled`.
-#[must_use]
 pub fn run_tests(tests: &[Test], enabled: bool) -> ExitCode {
     let trial = |&(name, test): &Test| {
         let run = move || {

@@ -69,7 +69,8 @@ impl RedisCluster {
     ///
     /// As [`RedisServer::start`].
     pub async fn of_one_shard() -> Result<Self, StartError> {
-        Self::empty().with_shards(&[0..=16383]).await
+        let all_slots = 0..=16383;
+        Self::empty().with_shards(&[all_slots]).await
     }
 
     /// Starts a cluster whose only server has all slots.

@@ -1,7 +1,5 @@
 //! Takes the request id from the body or the `Idempotency-Key` header.
 
-use std::convert::Infallible;
-
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue};
@@ -32,9 +30,9 @@ pub(in crate::service::api) struct IdempotencyKey {
 pub(in crate::service::api) struct IdempotencyHeaders(Vec<HeaderValue>);
 
 impl<S: Sync> FromRequestParts<S> for IdempotencyHeaders {
-    type Rejection = Infallible;
+    type Rejection = !;
 
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, !> {
         Ok(Self(
             parts
                 .headers

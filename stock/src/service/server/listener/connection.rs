@@ -1,6 +1,5 @@
 //! Serves one connection, enforcing its timeouts and memory limits.
 
-use std::convert::Infallible;
 use std::error::Error;
 use std::future::pending;
 use std::pin::pin;
@@ -137,7 +136,7 @@ impl Connection {
     fn respond(
         &self,
         mut request: Request<Incoming>,
-    ) -> impl Future<Output = Result<Response<InFlightResponseBody>, Infallible>> + use<> {
+    ) -> impl Future<Output = Result<Response<InFlightResponseBody>, !>> + use<> {
         let is_concurrent = request.version() == Version::HTTP_2 && self.activity.is_busy();
         let slot = is_concurrent
             .then(|| self.slots.try_take_regular())

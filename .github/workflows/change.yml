@@ -26,6 +26,8 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
+        with:
+          key: ${{ matrix.command }}
       - run: cargo xtask ${{ matrix.command }}
 
   # These tests start containers, so they cannot run inside one.

@@ -37,12 +37,23 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        check: [oldest-mysql, oldest-mariadb, slow-tests]
+        check: [oldest-mysql, oldest-mariadb, newest-mysql, newest-mariadb, slow-tests]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
+        with:
+          key: ${{ matrix.check }}
+      # The runner's MySQL conflicts with MariaDB's packages, which also refuse its data folder.
+      - name: Remove the runner's MySQL
+        if: matrix.check == 'slow-tests'
+        run: |
+          sudo apt-get purge --yes 'mysql-server*' 'mysql-client*'
+          sudo rm -rf /var/lib/mysql
+      # It installs MySQL's mysqlbinlog.
+      - if: matrix.check == 'slow-tests'
+        uses: mamba-org/setup-micromamba@v2
       - run: cargo xtask prerelease ${{ matrix.check }}
 
   macos:

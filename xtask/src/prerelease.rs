@@ -36,6 +36,10 @@ enum Check {
     OldestMysql,
     /// The tests of the store on MariaDB 10.6.
     OldestMariadb,
+    /// The tests of the store on the newest MySQL.
+    NewestMysql,
+    /// The tests of the store on the newest MariaDB.
+    NewestMariadb,
     /// The slow suite: the tests that do not run for each change.
     SlowTests,
 }
@@ -93,6 +97,8 @@ impl Check {
             Self::Beside => release::run_beside().into(),
             Self::OldestMysql => test_store_on("mysql:8.0"),
             Self::OldestMariadb => test_store_on("mariadb:10.6"),
+            Self::NewestMysql => test_store_on("mysql:latest"),
+            Self::NewestMariadb => test_store_on("mariadb:latest"),
             Self::SlowTests => run_slow_tests(),
         }
     }

@@ -5,19 +5,19 @@
     reason = "in a test a failed unwrap is a failed test"
 )]
 
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 mod containers;
 #[cfg(feature = "server-tests")]
 mod servers;
 mod standalone;
 #[cfg_attr(
-    not(feature = "server-tests"),
+    not(feature = "long-tests"),
     allow(dead_code, unused_imports, reason = "the other tiers use the rest")
 )]
 mod support;
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 mod system;
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 mod timed;
 
 /// Stands for the other tiers in the output of `cargo test`, which shows the reason.

@@ -6,7 +6,7 @@
 //! `clusters` have their tiers inside. Those in the other files take arguments, and the tests of
 //! the tiers call them.
 
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 mod clusters;
 #[cfg(feature = "server-tests")]
 mod copy;

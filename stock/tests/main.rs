@@ -7,25 +7,25 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 #[cfg_attr(
-    not(feature = "server-tests"),
+    not(feature = "long-tests"),
     allow(dead_code, reason = "the other tiers use the rest")
 )]
 mod support;
 
 #[cfg_attr(
-    not(feature = "server-tests"),
+    not(feature = "long-tests"),
     allow(dead_code, reason = "the other tiers use the rest")
 )]
 mod checks;
 
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 mod containers;
 #[cfg(feature = "server-tests")]
 mod servers;
 mod standalone;
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 mod system;
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 mod timed;
 
 /// Names the command for the other tiers in the output of `cargo test`.

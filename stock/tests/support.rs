@@ -1,9 +1,10 @@
-//! Code that tests share. A part that needs servers is built only with `server-tests`.
+//! Code that tests share. A part that needs servers is built only with `server-tests`, or
+//! with `long-tests` if the short suite has no use for it.
 
 pub(crate) mod backends;
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 pub(crate) mod browser;
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 pub(crate) mod buyers;
 pub(crate) mod cache;
 pub(crate) mod changes;
@@ -14,10 +15,10 @@ pub(crate) mod cluster;
 pub(crate) mod command;
 #[cfg(feature = "server-tests")]
 pub(crate) mod consumer;
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 pub(crate) mod control_room;
 pub(crate) mod demo;
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 pub(crate) mod deployment;
 pub(crate) mod expiry;
 pub(crate) mod failpoints;
@@ -26,7 +27,7 @@ pub(crate) mod files;
 pub(crate) mod followed;
 pub(crate) mod http;
 pub(crate) mod inventory;
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 pub(crate) mod load;
 pub(crate) mod own_process;
 pub(crate) mod program;
@@ -35,7 +36,7 @@ pub(crate) mod releases;
 #[cfg(feature = "server-tests")]
 pub(crate) mod resident;
 pub(crate) mod secrets;
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 pub(crate) mod seller;
 pub(crate) mod service;
 #[cfg(feature = "server-tests")]

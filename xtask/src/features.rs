@@ -9,9 +9,11 @@ use crate::command::{announce, cargo, root, run, target};
 use crate::rendered_docs;
 
 /// The arguments of each run of clippy, except those for [`ALONE`].
-const BUILDS: [&[&str]; 4] = [
+const BUILDS: [&[&str]; 5] = [
     // The tests of plain `cargo test`.
     &["--tests"],
+    // Those of the short suite.
+    &["--tests", "--features=server-tests"],
     &["-p", "redlock"],
     &["-p", "stock"],
     &["-p", "stock", "--no-default-features"],

@@ -30,7 +30,7 @@ const REDIS: Need = Need {
     needed_by: Test::uses_servers,
 };
 
-const SQL: Need = Need {
+pub(crate) const SQL: Need = Need {
     what: "MariaDB (mariadbd and mariadb-install-db) or MySQL (mysqld)",
     packages: &["mariadb-server"],
     present: || on_path("mariadbd") && on_path("mariadb-install-db") || on_path("mysqld"),

@@ -87,13 +87,10 @@ fn test_redlock() -> anyhow::Result<()> {
         workspace.display()
     );
 
-    let mut tests = test::runner("quick");
-    tests.args([
-        "--package=redlock",
-        "--lib",
-        "--bins",
-        "--test=redlock-tests",
-    ]);
+    // Not `long-tests`: the container engine's client does not compile with old crates.
+    let build = ["--package=redlock", "--features=failpoints,server-tests"];
+    let mut tests = test::runner("quick", &build);
+    tests.args(["--lib", "--bins", "--test=redlock-tests"]);
     tests.current_dir(&workspace);
     tests.env("CARGO_TARGET_DIR", folder.join("build"));
     // Cargo shows the warnings of a patched crate as if it were ours.
@@ -170,9 +167,5 @@ fn copy_workspace(copy: &Path) -> anyhow::Result<()> {
             cp.arg(path);
         }
     }
-    run_quietly(cp.arg(copy))?;
-    // No test here starts a container, and the engine's client does not compile with old crates.
-    let file = copy.join("redlock/Cargo.toml");
-    let manifest = fs::read_to_string(&file)?.replace(r#", "testkit/containers""#, "");
-    Ok(fs::write(file, manifest)?)
+    run_quietly(cp.arg(copy))
 }

@@ -139,7 +139,7 @@ fn test_store_on(image: &'static str) -> Outcome {
         ));
     }
     let mut tests = xtask(&["test", "--", "--filterset", suites::STORE]);
-    let servers = SharedServers::start(&[server], &mut tests);
+    let servers = SharedServers::start(&[server], suites::FULL_BUILD, &mut tests);
     servers.and_then(|_running| run(&mut tests)).into()
 }
 

@@ -67,9 +67,9 @@ impl Test {
         self.binary.split("::").next().unwrap_or_default()
     }
 
-    /// Whether one of the modules around the test has this name.
+    /// Whether the path of one of the modules around the test ends with `module`.
     pub(crate) fn is_in(&self, module: &str) -> bool {
-        self.name.rsplit("::").skip(1).any(|name| name == module)
+        format!("::{}", self.name).contains(&format!("::{module}::"))
     }
 
     pub(crate) fn uses_servers(&self) -> bool {

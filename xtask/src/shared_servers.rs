@@ -73,19 +73,23 @@ pub(crate) struct SharedServers {
 
 impl SharedServers {
     /// Starts these servers side by side, and gives their URLs to the test runner. Leaves out a
-    /// server whose variable is already set.
+    /// server whose variable is already set. `build` has the packages and features of the tests.
     ///
     /// # Errors
     ///
     /// If a server does not start. Its program has then printed the reason.
-    pub(crate) fn start(kinds: &[Kind], runner: &mut Command) -> anyhow::Result<Self> {
+    pub(crate) fn start(
+        kinds: &[Kind],
+        build: &[&str],
+        runner: &mut Command,
+    ) -> anyhow::Result<Self> {
         let kinds: Vec<_> = kinds.iter().filter(|kind| !kind.is_named()).collect();
         let mut servers = Self::default();
         if kinds.is_empty() {
             return Ok(servers);
         }
         announce("shared SQL servers");
-        build()?;
+        build_program(build)?;
         for &kind in kinds {
             let program = Command::new(target().join("debug").join(PROGRAM))
                 .arg(kind.name)
@@ -117,9 +121,8 @@ impl Drop for SharedServers {
 
 /// Also names a test program. Otherwise dependencies would be built again, without the features
 /// that tests need.
-fn build() -> anyhow::Result<()> {
-    let mut command = cargo(&["build", "--workspace", "--all-features"]);
-    run(command.args(["--bin", PROGRAM, "--test", "stock-tests"]))
+fn build_program(build: &[&str]) -> anyhow::Result<()> {
+    run(cargo(&["build", "--bin", PROGRAM, "--test", "stock-tests"]).args(build))
 }
 
 #[cfg(test)]

@@ -12,23 +12,29 @@ pub(crate) const SHORT: &str = "\
     & not test(/^servers::(nodes|cli)::lost_keys::/) \
     & not test(/::program::demo::/) \
     & not test(/::(crontab|order_model)::|::the_documented_shell_examples_/) \
-    & not test(/::an_import_of_a_large_file_|_respond_alike_to_random_requests$/) \
-    | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
+    & not test(/::an_import_of_a_large_file_|_respond_alike_to_random_requests$/)";
 
-/// The packages and targets that the short suite builds. NOTE: they must have every test that
-/// [`SHORT`] matches.
-pub(crate) const SHORT_TARGETS: [&str; 9] = [
+/// Cargo's arguments for the build that has every test.
+pub(crate) const FULL_BUILD: &[&str] = &["--workspace", "--all-features"];
+
+/// Cargo's arguments for the short suite's own build. It lacks the tiers behind `long-tests`, and
+/// with them the clients for containers and the browser.
+pub(crate) const SHORT_BUILD: &[&str] = &[
     "--package=redlock",
     "--package=stock",
-    "--package=chaos",
-    // Builds nothing, but gives `serde_json` the features that it has in the whole workspace.
-    // Otherwise the long suite would build it again, with all that depends on it.
-    "--package=xtask",
+    // For the program that runs the shared SQL server.
+    "--package=testkit",
+    "--features=redlock/server-tests,stock/server-tests",
+    // Only the simulation and the timed tests gain more from optimisation than it costs.
+    "--config=profile.dev.package.redlock.opt-level=0",
+];
+
+/// The targets of the short suite. NOTE: they must have every test that [`SHORT`] matches.
+pub(crate) const SHORT_TARGETS: &[&str] = &[
     "--lib",
     "--bin=redlock",
     "--test=redlock-tests",
     "--test=stock-tests",
-    "--test=chaos-tests",
 ];
 
 /// The slow suite: tests that take long, and that few changes can break.
@@ -44,8 +50,9 @@ const SLOW: [&str; 12] = [
     // Three failovers of the manual's pair, with thousands of commits in between. The long suite
     // runs one failover.
     "test(/^checks::clusters::system::rebuilt_pair::/)",
-    // The binary logs of the manual's clusters. The long suite replays the log of one server.
-    "test(/^system::restore::replay::(galera|pair)::/)",
+    // The binary logs of the manual's clusters, and of MySQL. The long suite replays the log of
+    // one MariaDB server.
+    "test(/^system::restore::replay::(containers|galera|pair)::/)",
     // The image, and the system of docker-compose.yml.
     "test(/^containers::compose::/)",
     // The other suites run these on MariaDB. The checks of the SQL statements run on MySQL for

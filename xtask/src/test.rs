@@ -10,10 +10,11 @@ use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 
 use crate::command::{announce, cargo, install_while_building, root, run};
+use crate::conda::{self, Program, Source};
 use crate::selection::{self, Test};
 use crate::shared_servers::{self, Kind, SharedServers};
-use crate::suites::{self, SHORT, SHORT_TARGETS};
-use crate::{containers, needs, oldest_redis, python, setup};
+use crate::suites::{self, FULL_BUILD, SHORT, SHORT_BUILD};
+use crate::{containers, needs, python, setup};
 
 /// The options of `cargo xtask test`.
 #[derive(Debug, clap::Args)]
@@ -27,6 +28,10 @@ pub(crate) struct Options {
     /// tests.
     #[arg(long, conflicts_with_all = ["quick", "runner"])]
     long: bool,
+    /// Run the short suite on the build that all other tests use. This saves a second build if you
+    /// run those too.
+    #[arg(long, conflicts_with_all = ["quick", "long", "runner"])]
+    full_build: bool,
     /// Fail if these tests cannot run, instead of skipping them.
     #[arg(long, value_enum)]
     require: Vec<Requirement>,
@@ -41,9 +46,6 @@ enum Requirement {
     /// Tests that run servers in containers.
     Containers,
 }
-
-/// Chooses all packages.
-const WORKSPACE: &str = "--workspace";
 
 /// The variable for the number of parallel tests.
 const THREADS: &str = "NEXTEST_TEST_THREADS";
@@ -71,7 +73,7 @@ pub(crate) fn run_tests(options: &Options) -> anyhow::Result<ExitCode> {
             options.require.is_empty(),
             "the short suite has no container tests. Add --long, or leave out --require"
         );
-        run_short()
+        run_short(options)
     } else {
         run_chosen(options)
     }
@@ -97,26 +99,32 @@ fn run_quick(extra: &[String]) -> anyhow::Result<ExitCode> {
         .iter()
         .filter(|(name, _)| !some || is_changed(name))
         .flat_map(|(_, programs)| *programs);
-    let mut command = runner("quick");
+    let mut command = runner("quick", FULL_BUILD);
     let has_stock = !some || is_changed("stock");
     let shared = has_stock.then_some(shared_servers::SQL);
-    let _servers = SharedServers::start(shared.as_slice(), &mut command)?;
+    let _servers = SharedServers::start(shared.as_slice(), FULL_BUILD, &mut command)?;
     command
-        .args([WORKSPACE, "--lib"])
+        .arg("--lib")
         .args(programs.flat_map(|program| ["--test", program]))
         .args(extra);
     Ok(code(command.status()?))
 }
 
 /// Installs Redis and MariaDB if they are missing, and runs the short suite.
-fn run_short() -> anyhow::Result<ExitCode> {
+fn run_short(options: &Options) -> anyhow::Result<ExitCode> {
     let packages = setup::packages_to_install(&needs::SHORT)?;
-    install_while_building(|| setup::install(&packages), || build_tests(&SHORT_TARGETS))?;
-    let mut command = runner("default");
-    let _servers = SharedServers::start(&[shared_servers::SQL], &mut command)?;
+    let has_sql_in_container = packages.is_empty() && !(needs::SQL.present)();
+    let build = if options.full_build || has_sql_in_container {
+        FULL_BUILD
+    } else {
+        SHORT_BUILD
+    };
+    let targets = [build, suites::SHORT_TARGETS].concat();
+    install_while_building(|| setup::install(&packages), || build_tests(&targets))?;
+    let mut command = runner("default", &targets);
+    let _servers = SharedServers::start(&[shared_servers::SQL], build, &mut command)?;
     announce("tests; `cargo xtask test --long` runs more");
-    command.args(SHORT_TARGETS).args(["--filterset", SHORT]);
-    Ok(code(command.status()?))
+    Ok(code(command.args(["--filterset", SHORT]).status()?))
 }
 
 /// Installs missing programs, and runs the long suite. The test runner comes last, so that its
@@ -125,13 +133,13 @@ fn run_long(options: &Options) -> anyhow::Result<ExitCode> {
     let no_containers = why_no_containers(options)?;
     let packages = setup::packages_to_install(&needs::of_all(no_containers.is_none()))?;
     let install = || setup::install(&packages).and_then(|()| python::environment());
-    let python = install_while_building(install, || build_tests(&[WORKSPACE]))?;
+    let python = install_while_building(install, || build_tests(FULL_BUILD))?;
     announce("doc tests");
-    run(&mut cargo(&["test", WORKSPACE, "--doc", "--all-features"]))?;
+    run(cargo(&["test", "--doc"]).args(FULL_BUILD))?;
     let provided = Provided {
         shared: shared_servers::of_all(no_containers.is_none()),
         python: Some(python),
-        oldest_redis: Some(oldest_redis::provide()),
+        programs: vec![conda::OLDEST_REDIS.provide()],
         no_containers,
         lacks_root: !setup::is_root(),
     };
@@ -155,10 +163,7 @@ fn run_chosen(options: &Options) -> anyhow::Result<ExitCode> {
     let provided = Provided {
         shared: shared_servers::of(&tests),
         python,
-        oldest_redis: tests
-            .iter()
-            .any(needs_oldest_redis)
-            .then(oldest_redis::provide),
+        programs: conda::of(&tests).map(Program::provide).collect(),
         no_containers,
         lacks_root: tests.iter().any(needs_root) && !setup::is_root(),
     };
@@ -169,8 +174,7 @@ fn run_chosen(options: &Options) -> anyhow::Result<ExitCode> {
 struct Provided {
     shared: Vec<Kind>,
     python: Option<PathBuf>,
-    /// The error is why its tests cannot run.
-    oldest_redis: Option<Result<oldest_redis::Source, String>>,
+    programs: Vec<(Program, Source)>,
     /// Why container tests cannot run.
     no_containers: Option<String>,
     /// Whether a chosen test needs root, and this is another user.
@@ -180,19 +184,20 @@ struct Provided {
 impl Provided {
     /// The reason why `test` cannot run, if there is one.
     fn lacks(&self, test: &Test) -> Option<&str> {
-        match &self.oldest_redis {
-            Some(Err(reason)) if needs_oldest_redis(test) => Some(reason),
-            _ if self.lacks_root && needs_root(test) => Some("it needs root"),
-            _ => self
-                .no_containers
-                .as_deref()
-                .filter(|_| needs_containers(test)),
+        for (program, source) in &self.programs {
+            if let Source::Missing(reason) = source
+                && test.is_in(program.tests)
+            {
+                return Some(reason);
+            }
         }
+        if self.lacks_root && needs_root(test) {
+            return Some("it needs root");
+        }
+        self.no_containers
+            .as_deref()
+            .filter(|_| needs_containers(test))
     }
-}
-
-fn needs_oldest_redis(test: &Test) -> bool {
-    test.is_in(oldest_redis::TESTS)
 }
 
 fn needs_root(test: &Test) -> bool {
@@ -220,13 +225,13 @@ fn why_no_containers(options: &Options) -> anyhow::Result<Option<String>> {
 /// Runs the tests that these arguments of the runner choose.
 fn run_tests_with(choice: &[String], provided: &Provided) -> anyhow::Result<ExitCode> {
     let has_containers = provided.no_containers.is_none();
-    let mut command = runner(if has_containers {
+    let profile = if has_containers {
         "default"
     } else {
         "without-containers"
-    });
-    command.arg(WORKSPACE);
-    let _servers = SharedServers::start(&provided.shared, &mut command)?;
+    };
+    let mut command = runner(profile, FULL_BUILD);
+    let _servers = SharedServers::start(&provided.shared, FULL_BUILD, &mut command)?;
     announce("tests");
     command.envs(
         provided
@@ -235,10 +240,12 @@ fn run_tests_with(choice: &[String], provided: &Provided) -> anyhow::Result<Exit
             .map(|python| ("TESTKIT_PYTHON", python)),
     );
     let mut arguments = choice.to_vec();
-    match &provided.oldest_redis {
-        Some(Ok(source)) => source.pass_to(&mut command),
-        Some(Err(_)) => skip_module(oldest_redis::TESTS, &mut arguments),
-        None => {}
+    for (program, source) in &provided.programs {
+        match source {
+            Source::File(file) => _ = command.env(program.variable, file),
+            Source::Image => {}
+            Source::Missing(_) => skip_module(program.tests, &mut arguments),
+        }
     }
     if provided.lacks_root {
         skip_module(ROOT_TESTS, &mut arguments);
@@ -260,10 +267,9 @@ fn skip_module(module: &str, arguments: &mut Vec<String>) {
     arguments.extend(["--skip".to_owned(), format!("{module}::")]);
 }
 
-/// Builds the tests of these packages and targets.
-fn build_tests(targets: &[&str]) -> anyhow::Result<()> {
+fn build_tests(build: &[&str]) -> anyhow::Result<()> {
     announce("build");
-    run(cargo(&["test", "--all-features", "--no-run"]).args(targets))
+    run(cargo(&["test", "--no-run"]).args(build))
 }
 
 /// A runner that was ended by a signal has no exit code. This is a failure too.
@@ -276,9 +282,10 @@ fn code(status: ExitStatus) -> ExitCode {
     )
 }
 
-pub(crate) fn runner(profile: &str) -> Command {
-    let mut command = cargo(&["nextest", "run", "--all-features"]);
-    command.args(["--profile", profile]);
+/// The test runner with one of its profiles, for the tests that the arguments in `build` select.
+pub(crate) fn runner(profile: &str, build: &[&str]) -> Command {
+    let mut command = cargo(&["nextest", "run", "--profile", profile]);
+    command.args(build);
     wait_together(&mut command);
     command
 }

@@ -12,6 +12,7 @@ macro_rules! into_every_server {
 
         mod $check {
             super::into_every_server!($check, servers, mariadb, shared);
+            #[cfg(feature = "long-tests")]
             super::into_every_server!($check, containers, mysql9, shared_mysql9);
         }
     };

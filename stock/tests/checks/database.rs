@@ -27,7 +27,7 @@ macro_rules! on_every_database {
             super::on_every_database!($check, standalone, sqlite);
             #[cfg(feature = "server-tests")]
             super::on_every_database!($check, servers, mariadb);
-            #[cfg(feature = "server-tests")]
+            #[cfg(feature = "long-tests")]
             super::on_every_database!($check, containers, mysql9);
         }
     };

@@ -12,6 +12,7 @@ macro_rules! on_every_server {
 
         mod $check {
             super::on_every_server!($check, servers, mariadb);
+            #[cfg(feature = "long-tests")]
             super::on_every_server!($check, containers, mysql9);
         }
     };

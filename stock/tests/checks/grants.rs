@@ -81,6 +81,7 @@ mod servers {
     }
 }
 
+#[cfg(feature = "long-tests")]
 mod containers {
     use super::*;
 

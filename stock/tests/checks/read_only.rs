@@ -179,6 +179,7 @@ mod servers {
     }
 }
 
+#[cfg(feature = "long-tests")]
 mod containers {
     use super::*;
 

@@ -89,7 +89,7 @@ macro_rules! on_setups {
             on_setups!($check, standalone, $standalone);
             #[cfg(feature = "server-tests")]
             on_setups!($check, servers, $servers);
-            #[cfg(feature = "server-tests")]
+            #[cfg(feature = "long-tests")]
             on_setups!($check, containers, $containers);
         }
     };

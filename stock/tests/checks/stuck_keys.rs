@@ -102,6 +102,7 @@ mod servers {
     }
 }
 
+#[cfg(feature = "long-tests")]
 mod containers {
     use super::*;
 

@@ -6,10 +6,10 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use axum::http::Method;
-use fantoccini::wd::WebDriverCompatibleCommand;
-use fantoccini::{Client, ClientBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
 use serde_json::{Value, json};
+use testkit::fantoccini::wd::WebDriverCompatibleCommand;
+use testkit::fantoccini::{Client, ClientBuilder};
 use testkit::{Port, Process};
 use url::{ParseError, Url};
 

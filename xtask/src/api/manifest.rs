@@ -10,7 +10,7 @@ use crate::command::package;
 const PUBLIC: [&str; 3] = ["metrics", "redis", "tokio"];
 
 /// Features that are only for our tests.
-const FOR_TESTS: [&str; 3] = ["failpoints", "internals", "server-tests"];
+const FOR_TESTS: [&str; 4] = ["failpoints", "internals", "long-tests", "server-tests"];
 
 /// The lines of the crate `name`.
 pub(super) fn lines(name: &str) -> anyhow::Result<Lines> {

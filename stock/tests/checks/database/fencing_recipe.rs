@@ -222,7 +222,7 @@ async fn the_guides_single_write_is_right_only_without_a_read(backend: &Backend)
     assert_eq!((accepted, orders.state().await), ([true, true], 2));
 }
 
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 mod system {
     use super::*;
     use crate::support::cluster::{self, Cluster, Kind};

@@ -1,6 +1,6 @@
 //! The setups of each tier. A setup makes a [`Subject`](super::Subject), and runs a check on it.
 
-#[cfg(feature = "server-tests")]
+#[cfg(feature = "long-tests")]
 pub(super) mod containers;
 #[cfg(feature = "server-tests")]
 pub(crate) mod residents;

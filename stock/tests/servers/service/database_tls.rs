@@ -202,6 +202,7 @@ async fn an_old_certificate_and_an_unsupported_login_name_their_remedies() {
     assert_fails(&server.url("test"), &[], "issue one of version 3").await;
 }
 
+#[cfg(feature = "long-tests")]
 mod containers {
     use super::*;
 
@@ -245,6 +246,7 @@ mod containers {
     }
 }
 
+#[cfg(feature = "long-tests")]
 mod system {
     mod several_addresses {
         use super::super::*;

@@ -108,7 +108,7 @@ async fn the_demo_page_flags_unlogged_changes_only_for_the_unprotected_record() 
 }
 
 /// Makes the picture in README.md:
-/// `cargo test -p stock --features server-tests --test stock-tests -- --ignored picture`
+/// `cargo test -p stock --features long-tests --test stock-tests -- --ignored picture`
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "draws a picture, and tests nothing"]
 async fn draws_the_control_room_picture_for_the_readme() {

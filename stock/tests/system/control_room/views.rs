@@ -51,7 +51,7 @@ async fn view(browser: &Browser, title: &str) -> String {
 async fn search(browser: &Browser, text: &str) -> String {
     let field = browser
         .page
-        .find(fantoccini::Locator::Id("q"))
+        .find(testkit::fantoccini::Locator::Id("q"))
         .await
         .unwrap();
     field.clear().await.unwrap();
@@ -260,7 +260,7 @@ async fn a_control_room_deep_link_opens_its_view_after_login() {
             .await;
         let field = browser
             .page
-            .find(fantoccini::Locator::Id("token"))
+            .find(testkit::fantoccini::Locator::Id("token"))
             .await
             .unwrap();
         field.send_keys(&format!("{token}{ENTER}")).await.unwrap();

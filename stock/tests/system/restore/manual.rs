@@ -61,11 +61,12 @@ impl Operator {
         let by_host = r#"mysql() { "on_${1#--host=}" mysql "${@:2}"; }
             mysqldump() { "on_${1#--host=}" mysqldump "${@:2}"; }
             mysqlbinlog() { command mysqlbinlog --no-defaults "$@"; }"#;
+        let (path, db) = (path_for(server), shell_function_for("db", server));
         Self {
             folder: TempDir::new().unwrap(),
             url: format!("mysql://stock:secret@{}/stock", server.addr()),
             settings: Vec::new(),
-            clients: format!("{by_host}\n{}", shell_function_for("db", server)),
+            clients: format!("{path}\n{by_host}\n{db}"),
             backup: block("monday.part"),
             restore: block("stock_trial"),
             file: "monday.sql",
@@ -174,6 +175,14 @@ fn shell_function_for(host: &str, server: &SqlServer) -> String {
     };
     let options = format!("--no-defaults --host=127.0.0.1 --port={port}");
     format!("on_{host}() {{ {run} \"$1\" {options} \"${{@:2}}\"; }}\n")
+}
+
+/// For MySQL, a command that puts its own `mysqlbinlog` and `mysql` before those of MariaDB.
+fn path_for(server: &SqlServer) -> String {
+    match std::env::var("TESTKIT_MYSQLBINLOG") {
+        Ok(program) if server.is_in_container() => format!("PATH=$(dirname '{program}'):$PATH"),
+        _ => String::new(),
+    }
 }
 
 /// The steps of a restore, each starting with its number.

@@ -263,7 +263,6 @@ mod containers {
     const SHOW_STATEMENTS: &str = "SET GLOBAL binlog_rows_query_log_events = ON";
 
     #[tokio::test]
-    #[ignore = "needs MySQL's mysqlbinlog first in PATH"]
     async fn the_binary_log_restores_every_table_on_mysql_and_on_a_new_server() {
         let builder = SqlServer::builder().own_defaults();
         let (server, new_server) =
@@ -274,7 +273,6 @@ mod containers {
     }
 
     #[tokio::test]
-    #[ignore = "needs MySQL's mysqlbinlog first in PATH"]
     async fn a_second_wrong_delete_is_undone_like_the_first_on_mysql() {
         let builder = SqlServer::builder().own_defaults();
         let server = builder.start_container().await.unwrap();
@@ -283,7 +281,6 @@ mod containers {
     }
 
     #[tokio::test]
-    #[ignore = "needs MySQL's mysqlbinlog first in PATH"]
     async fn a_replay_on_the_primary_reaches_every_member_of_a_group() {
         let group = Cluster::start(Kind::Group).await;
         cluster::run(&group.servers[0], SHOW_STATEMENTS).await;

@@ -16,7 +16,7 @@ use serde_json::json;
 use testkit::documents::Document;
 use testkit::{SqlServer, eventually_within};
 
-use self::manual::{Operator, block};
+use self::manual::{MAINTENANCE_MANUAL, Operator};
 
 const VARIANTS: [u64; 3] = [1, 2, 3];
 
@@ -165,7 +165,7 @@ async fn stock_restore_names_the_steps_that_follow() {
 #[tokio::test]
 async fn the_documented_statements_shrink_the_files_of_a_pruned_log() {
     let server = SqlServer::start().await.unwrap();
-    let manual = Document::read(manual::MANUAL);
+    let manual = Document::read(MAINTENANCE_MANUAL);
     let log_file = "SELECT FILE_SIZE FROM information_schema.INNODB_SYS_TABLESPACES
         WHERE NAME = \"stock/product_stock_logs\"";
     let on_server = format!("mysql --host=db --user=root --silent --execute='{log_file}'");
@@ -228,11 +228,12 @@ mod containers {
         on_mysql.run(item).await;
         let before = on_mysql.run("stock export").await;
 
-        on_mariadb.run(&block("rows.sql")).await;
+        let copy_rows = manual::block_of(MAINTENANCE_MANUAL, "rows.sql");
+        on_mariadb.run(&copy_rows).await;
         on_mysql
             .query("DROP DATABASE stock; CREATE DATABASE stock")
             .await;
-        on_mysql.run(&block("rows.sql")).await;
+        on_mysql.run(&copy_rows).await;
         for operator in [on_mariadb, on_mysql] {
             assert_eq!(operator.run("stock export").await, before);
             let program = operator.serve().await;

@@ -263,7 +263,7 @@ async fn the_documented_query_finds_the_stock_of_a_past_date_even_after_pruning(
     add(busy, 2).await;
     make(repository.as_ref(), 3).await;
 
-    let manual = testkit::documents::Document::read("stock/docs/backup.md");
+    let manual = testkit::documents::Document::read("stock/docs/maintenance.md");
     let query = &manual.in_language("sql").last().unwrap().text;
     // Keep only the column of the stock, because `run_sql` returns the first one.
     let query = query.replace("skus.sku, stocks.variant_id, stocks.warehouse_id,", "");

@@ -1,4 +1,4 @@
-//! Runs the blocks of backup.md as they stand. Only the server's address is another.
+//! Runs the blocks of backup.md and maintenance.md as they stand, except for the server's address.
 
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
@@ -14,6 +14,7 @@ use crate::support::cluster;
 use crate::support::program::{STOCK, Service};
 
 pub(super) const MANUAL: &str = "stock/docs/backup.md";
+pub(super) const MAINTENANCE_MANUAL: &str = "stock/docs/maintenance.md";
 
 /// An operator's shell, in an empty folder.
 pub(super) struct Operator {
@@ -194,9 +195,14 @@ pub(super) fn steps() -> Vec<String> {
     steps.map(str::to_owned).collect()
 }
 
-/// The first block with these words.
+/// The first block of backup.md with these words.
 pub(super) fn block(words: &str) -> String {
-    let manual = Document::read(MANUAL);
+    block_of(MANUAL, words)
+}
+
+/// The first block of this page with these words.
+pub(super) fn block_of(page: &str, words: &str) -> String {
+    let manual = Document::read(page);
     let found = manual.blocks.iter().find(|it| it.text.contains(words));
     found.expect(words).text.clone()
 }

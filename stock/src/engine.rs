@@ -69,8 +69,9 @@ impl Engine {
     }
 
     /// Lets waiting jobs share a transaction. With a lock manager, a change of one record takes
-    /// that record's lease. A request over several records, a *basket*, takes none. While the lock
-    /// nodes have no quorum, changes continue without leases. Needs a Tokio runtime.
+    /// that record's lease. A request over several records, a *basket*, takes none. If another
+    /// instance holds the lease, or the lock nodes have no quorum, the change continues without it.
+    /// Needs a Tokio runtime.
     pub(crate) fn group_commit(store: Arc<Store>, redlock: Option<Redlock>) -> Self {
         let locks = redlock.map(|redlock| (redlock, LeaseQueuing::BehindPrograms));
         Self::with_commit_loop(store, locks)

@@ -1,7 +1,8 @@
 //! The task that starts transactions, one at a time.
 //!
-//! Each transaction takes all waiting jobs that can begin, oldest first. A job that needs a lease
-//! waits for it. Others can always begin: the transaction locks their rows.
+//! Each transaction takes all waiting jobs that can begin, oldest first. A job that asks for a
+//! lease waits for it, unless another instance holds it or the lock nodes have no quorum. Others
+//! can always begin: the transaction locks their rows.
 //!
 //! If another process keeps the rows of a job locked, that process is probably frozen. Such jobs
 //! wait separately. Every few milliseconds a transaction tries them again, without waiting for any

@@ -37,9 +37,9 @@ pub(crate) struct ForwardingConditions {
 }
 
 impl Job {
-    /// Creates a job, and decides whether it needs a lease. A change to a single record needs that
-    /// record's lease. Baskets rely on row locks instead. Changes to resident records take no lease
-    /// either, so that a killed instance does not delay the others.
+    /// Creates a job, and decides whether it asks for a lease. A change to a single record asks for
+    /// that record's lease. Baskets rely on row locks instead. Changes to resident records take no
+    /// lease either, so that a killed instance does not delay the others.
     pub(crate) fn new(request: Request) -> Self {
         let keys = request.keys();
         let lease = match keys[..] {

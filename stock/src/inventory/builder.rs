@@ -41,7 +41,8 @@ impl InventoryBuilder {
     /// Takes a lease from this lock manager for each change of a single record, as `stock serve`
     /// does. Your own code can then hold such changes back by locking the record's
     /// [key](crate::StockKey::lock_key). Inventories do not wait for each other's leases, so a
-    /// process that dies stops no sale. The default is the row locks of the database alone.
+    /// process that dies stops no sale. Without a quorum, changes go ahead without leases. The
+    /// default is the row locks of the database alone.
     ///
     /// The lock manager stays open when the inventory is closed.
     pub fn locks(mut self, redlock: Redlock) -> Self {

@@ -30,10 +30,11 @@ pub struct EarlierAnswer {
 }
 
 impl Inventory {
-    /// Applies a request completely or not at all, and returns when it is durable. If the request
-    /// is retried with the same id, it changes nothing and gets the same response. A rejection
-    /// names the [line](Error::line) of its change. [`basket`](Self::basket) builds such a request
-    /// from SKUs and plain numbers.
+    /// Applies a request completely or not at all, and returns when it is committed. It is then on
+    /// disk, provided that the database flushes its commits. If the request is retried with the
+    /// same id, it changes nothing and gets the same response. A rejection names the
+    /// [line](Error::line) of its change. [`basket`](Self::basket) builds such a request from SKUs
+    /// and plain numbers.
     ///
     /// The resident repository acknowledges a `lock` as soon as Redis has accepted it.
     ///

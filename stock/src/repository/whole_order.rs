@@ -83,7 +83,7 @@ async fn guess_rows_to_lock(store: &Store, request: &Request) -> Result<Vec<Stoc
 /// - There are no lines.
 /// - A line names no warehouse, and the shop sells from other warehouses than the default one.
 /// - The lines name one variant in several warehouses. The order probably holds just one of these
-///   records, and a change of one record needs its lease. A job with several rows would take none.
+///   records, and a change of one record takes its lease. A job with several rows would take none.
 fn rows_from_lines_if_unambiguous(store: &Store, lines: &[Portion]) -> Option<Vec<StockKey>> {
     let named = |line: &Portion| line.keys().chain([line.first_key()]).collect::<Vec<_>>();
     let keys: Vec<_> = lines.iter().flat_map(named).collect();

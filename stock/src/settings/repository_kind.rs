@@ -8,7 +8,8 @@ use std::fmt;
 pub enum RepositoryKind {
     /// Each request has a transaction of its own, which waits for its rows.
     RowLock,
-    /// Concurrent requests share transactions. With lock nodes, they also take leases.
+    /// Concurrent requests share transactions. With lock nodes, a change of one record also takes
+    /// its lease, but goes ahead without it if another instance holds it or there is no quorum.
     #[default]
     Redlock,
     /// Redis accepts orders before the database has them. If this Redis loses data, these orders

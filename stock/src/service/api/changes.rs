@@ -52,9 +52,10 @@ pub(super) struct ChangesQuery {
 /// restored. Then discard your copy, and start over.
 ///
 /// To receive the same responses as an endless stream of server-sent events, prefer
-/// `text/event-stream` to JSON in `Accept`. Each event's id is its cursor, which browsers send as
-/// `Last-Event-ID` when they reconnect. They give up after an error status, so you must then open
-/// a new stream with your last cursor as `after`.
+/// `text/event-stream` to JSON in `Accept`. Each event's id is its cursor, which you can send as
+/// `Last-Event-ID` when you reconnect. A browser's `EventSource` cannot send a token, so if you
+/// need one, read the stream with `fetch`. `EventSource` also gives up after an error status, so
+/// you must then open a new stream with your last cursor as `after`.
 #[utoipa::path(
     get, path = "/v1/changes", tag = "changes", params(ChangesQuery),
     responses((status = 200, description = "The next changes, at most 1,000",

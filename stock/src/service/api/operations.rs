@@ -251,8 +251,9 @@ impl BodyOnlyFields for Batch {
 /// `release` when it is refunded, and `deduct` when it is shipped. `add` books received goods,
 /// `remove` writes off available units, and `reset` sets the stock to a counted quantity.
 ///
-/// The change is on disk before the response is sent. The exception is `STOCK_REPOSITORY=resident`,
-/// which responds to a `lock` as soon as Redis has accepted it.
+/// The change is committed before the response is sent, so it is on disk if the database flushes
+/// its commits. The exception is `STOCK_REPOSITORY=resident`, which responds to a `lock` as soon as
+/// Redis has accepted it.
 #[utoipa::path(
     post, path = "/v1/stocks/{variant_id}/{warehouse_id}/{operation}", tag = "operations",
     params(RecordPath, OperationPath, IdempotencyKey),

@@ -23,7 +23,7 @@ pub(crate) struct Options {
     /// uncommitted changes, or of both crates if there are none. Installs no system package.
     #[arg(long, conflicts_with = "require")]
     quick: bool,
-    /// Run the long suite: the model, the simulation, the other chaos scenarios, the examples, and
+    /// Run the long suite: the model, the simulation, the chaos scenarios, the examples, and
     /// the tiers `system`, `containers` and `timed`. `cargo xtask prerelease` has the slowest
     /// tests.
     #[arg(long, conflicts_with_all = ["quick", "runner"])]

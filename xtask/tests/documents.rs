@@ -59,9 +59,7 @@ const NAMED_BY_PROGRAMS: [(&str, &str); 6] = [
     ("stock/docs/recipes.md", "\n## Moving in with open orders\n"),
     // The first line of alerts.yaml.
     ("stock/docs/monitoring.md", "\n## Alerts\n"),
-    // The documentation of `RedisNode` names this section of the guide, which leads on to the
-    // operator's page.
-    ("redlock/docs/guide.md", "| Passwords and permissions |"),
+    // The documentation of `RedisNode`.
     (
         "redlock/docs/operating.md",
         "\n## Passwords and permissions\n",

@@ -1,8 +1,8 @@
 //! All tests of the crate. They are one program, because it links only once.
 //!
 //! Each tier is a folder, and the first lines of its module say what it needs. `cargo test` runs
-//! `standalone`. `cargo xtask test` runs the others too, each test in a process of
-//! its own. `checks` has the tests that run in several tiers.
+//! `standalone`. `cargo xtask test` adds `servers`, and with `--long` the others, each test in a
+//! process of its own. `checks` has the tests that run in several tiers.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 

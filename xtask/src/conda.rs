@@ -66,7 +66,7 @@ impl Program {
         let source = match named.map_or_else(|| self.install(), |file| Ok(file.into())) {
             Ok(file) => Source::File(file),
             Err(_) if self.image.is_some_and(containers::has_or_pulls) => Source::Image,
-            Err(reason) => Source::Missing(format!("{} is missing: {reason}", self.what)),
+            Err(reason) => Source::Missing(format!("{} is left out: {reason}", self.what)),
         };
         (self, source)
     }

@@ -8,6 +8,7 @@ use std::process::Command;
 const STANDALONE: &str = "redlock::redlock-tests standalone::settings::ttls";
 const CONTAINER: &str = "redlock::redlock-tests containers::nodes::conformance::redis_8";
 const OLDEST: &str = "redlock::redlock-tests system::redis_6_2::users";
+const REPLAY: &str = "stock::stock-tests system::restore::replay::containers::a";
 const AS_ROOT: &str = "redlock::redlock-tests system::cli::other_users::jobs";
 
 const CARGO: &str = r#"#!/bin/sh
@@ -22,8 +23,23 @@ const DOCKER: &str = "#!/bin/sh\nexit 1\n";
 
 /// Runs the command as if its arguments chose these tests. Returns its success and its messages.
 fn xtask(chosen: &[&str], options: &[&str]) -> (bool, String) {
+    xtask_with(DOCKER, chosen, options)
+}
+
+fn xtask_with(docker: &str, chosen: &[&str], options: &[&str]) -> (bool, String) {
     let folder = tempfile::tempdir().unwrap();
-    for (name, script) in [("cargo", CARGO), ("docker", DOCKER), ("redis-server", "")] {
+    let programs = [
+        "redis-server",
+        "mysqld",
+        "mysql",
+        "mysqldump",
+        "mysqlbinlog",
+    ]
+    .map(|name| (name, ""));
+    for (name, script) in [("cargo", CARGO), ("docker", docker)]
+        .into_iter()
+        .chain(programs)
+    {
         let path = folder.path().join(name);
         fs::write(&path, script).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
@@ -47,7 +63,7 @@ fn standalone_tests_need_no_program() {
     let (success, said) = xtask(&[STANDALONE], &[]);
     assert!(success, "{said}");
     assert!(
-        said.contains("--profile default --workspace filter with Python ''"),
+        said.contains("--profile default --workspace --all-features filter with Python ''"),
         "{said}"
     );
     assert!(
@@ -78,6 +94,19 @@ fn tests_of_redis_6_2_without_micromamba_and_image_are_listed_as_not_run() {
         "{said}"
     );
     assert_eq!(said.matches("NOT RUN").count(), 1, "{said}");
+}
+
+#[test]
+fn replays_on_mysql_without_micromamba_are_listed_as_not_run() {
+    // With an engine, only the program is missing.
+    let (success, said) = xtask_with("#!/bin/sh\n", &[STANDALONE, REPLAY], &[]);
+    assert!(success, "{said}");
+    assert!(said.contains("-- --skip replay::containers::"), "{said}");
+    let reason = "MySQL's mysqlbinlog is left out: micromamba is not installed";
+    assert!(
+        said.contains(&format!("NOT RUN {REPLAY}: {reason}")),
+        "{said}"
+    );
 }
 
 #[test]

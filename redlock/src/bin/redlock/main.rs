@@ -1,8 +1,8 @@
 //! The `redlock` command, which provides locks for shells and cron, and shows the state of the
 //! nodes.
 //!
-//! It is built on the library, and adds options, exit statuses, and the handling of a
-//! child process and its signals.
+//! It uses the library, including its hidden items, and adds options, exit statuses, and the
+//! handling of a child process and its signals.
 
 #[cfg(not(unix))]
 compile_error!(

@@ -37,4 +37,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
+      # It installs MySQL's mysqlbinlog.
+      - uses: mamba-org/setup-micromamba@v2
       - run: "cargo xtask test --require containers -- containers::"

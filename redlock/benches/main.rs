@@ -27,7 +27,7 @@ use crate::workload::{Bench, Report, worker};
 
 fn main() -> anyhow::Result<ExitCode> {
     if !std::env::args().any(|arg| arg == "--bench") {
-        return Ok(run_tests(tests::ALL, cfg!(feature = "server-tests")));
+        return Ok(run_tests(tests::ALL, cfg!(feature = "long-tests")));
     }
     let args = Args::parse();
     let runtime = runtime(args.current_thread)?;

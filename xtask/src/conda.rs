@@ -33,7 +33,7 @@ pub(crate) const OLDEST_REDIS: Program = Program {
 };
 
 /// MariaDB's program of this name cannot read MySQL's log, and MySQL's image may have none.
-const MYSQLBINLOG: Program = Program {
+pub(crate) const MYSQLBINLOG: Program = Program {
     what: "MySQL's mysqlbinlog",
     tests: "replay::containers",
     variable: "TESTKIT_MYSQLBINLOG",

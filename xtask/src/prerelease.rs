@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use clap::ValueEnum;
 
 use crate::command::{announce, cargo, root, run, succeeds};
+use crate::conda::{MYSQLBINLOG, Source};
 use crate::shared_servers::{Kind, SharedServers};
 use crate::{containers, features, needs, oldest_dependencies, python, release, setup, suites};
 
@@ -144,12 +145,14 @@ fn test_store_on(image: &'static str) -> Outcome {
 }
 
 fn run_slow_tests() -> Outcome {
-    let result = run(xtask(&["test", "--"]).args(suites::slow()));
-    match (result, containers::check()) {
-        (Ok(()), Err(reason)) => Outcome::NotRun(format!(
-            "only the tests without containers have passed: {reason}"
-        )),
-        (result, _) => result.into(),
+    if let Err(error) = run(xtask(&["test", "--"]).args(suites::slow())) {
+        return Outcome::Failed(error);
+    }
+    match (containers::check(), MYSQLBINLOG.provide()) {
+        (Err(reason), _) | (_, (_, Source::Missing(reason))) => {
+            Outcome::NotRun(format!("only a part of the tests has run: {reason}"))
+        }
+        _ => Outcome::Passed,
     }
 }
 

@@ -34,10 +34,10 @@ fn a_failed_check_fails_prerelease_and_the_next_check_still_runs() {
 
 #[test]
 fn a_named_check_that_cannot_run_fails_prerelease() {
-    let output = with_failing_cargo(&["prerelease", "oldest-rust"]);
+    let output = with_failing_cargo(&["prerelease", "advisories"]);
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(!output.status.success(), "{said}");
-    assert!(said.contains("NOT RUN oldest-rust"), "{said}");
+    assert!(said.contains("NOT RUN advisories"), "{said}");
 }
 
 #[test]

@@ -29,7 +29,7 @@ use crate::shop::Shop;
 
 fn main() -> anyhow::Result<ExitCode> {
     if !std::env::args().any(|argument| argument == "--bench") {
-        return Ok(run_tests(tests::ALL, cfg!(feature = "server-tests")));
+        return Ok(run_tests(tests::ALL, cfg!(feature = "long-tests")));
     }
     run(&Arguments::parse())?;
     Ok(ExitCode::SUCCESS)

@@ -39,7 +39,7 @@ const STOCK: &str = env!("CARGO_BIN_EXE_stock");
 
 fn main() -> anyhow::Result<ExitCode> {
     if !std::env::args().any(|argument| argument == "--bench") {
-        return Ok(run_tests(tests::ALL, cfg!(feature = "server-tests")));
+        return Ok(run_tests(tests::ALL, cfg!(feature = "long-tests")));
     }
     measure(&Arguments::parse())?;
     Ok(ExitCode::SUCCESS)

@@ -5,24 +5,18 @@
 //! process of its own. `checks` has the tests that run in several tiers.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-#[cfg_attr(
+#![cfg_attr(
     not(feature = "long-tests"),
     allow(dead_code, reason = "the other tiers use the rest")
 )]
-mod support;
 
-#[cfg_attr(
-    not(feature = "long-tests"),
-    allow(dead_code, reason = "the other tiers use the rest")
-)]
 mod checks;
-
 #[cfg(feature = "long-tests")]
 mod containers;
 #[cfg(feature = "server-tests")]
 mod servers;
 mod standalone;
+mod support;
 #[cfg(feature = "long-tests")]
 mod system;
 #[cfg(feature = "long-tests")]

@@ -10,8 +10,6 @@
 //! lock on the fence. Only a failed check keeps the row locked, until the writer closes the
 //! connection or the server ends its session.
 
-#[cfg(feature = "service")]
-use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use sha2::{Digest as _, Sha256};
@@ -20,8 +18,6 @@ use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
 use super::round_trip::RoundTrip;
 use super::{DatabaseUrl, Store, StoreError, Transaction};
-#[cfg(feature = "service")]
-use crate::domain::operation::Id;
 use crate::domain::operation::MAX_INTEGER;
 
 const SELECT_FACT: Sql = Sql::portable("SELECT number FROM stock_facts WHERE name = ?");
@@ -33,12 +29,9 @@ const UPSERT_FACT: Sql = Sql {
 
 const SHARED_CACHE_LAST_USED_FACT: &str = "shared_cache";
 
-/// The start of the name for the digest of a warehouse's last imported list. Its number follows.
+/// The start of the name for an imported list's digest. The digest of its records follows.
 #[cfg(feature = "service")]
 const LAST_LIST_FACT: &str = "list:";
-
-#[cfg(feature = "service")]
-const SELECT_FACTS_WITH_VALUE: Sql = Sql::portable("SELECT name FROM stock_facts WHERE number = ?");
 
 const SHOP_NUMBER_FACT: &str = "shop";
 
@@ -68,7 +61,7 @@ impl Store {
     /// How long the database remembers that an instance has a shared cache.
     pub(crate) const SHARED_CACHE_NOTE_TTL: Duration = Duration::from_secs(600);
 
-    pub(super) async fn fact(&self, name: &'static str) -> Result<Option<u64>, StoreError> {
+    pub(super) async fn fact(&self, name: &str) -> Result<Option<u64>, StoreError> {
         Ok(self
             .query_rows(select_fact(name), parse_number)
             .await?
@@ -98,31 +91,17 @@ impl Store {
         Ok(noted >= earliest.as_secs())
     }
 
-    /// Records the digest of the list that was last imported into these warehouses.
+    /// Notes the digest of the list that was last imported into these records.
     #[cfg(feature = "service")]
-    pub(crate) async fn note_last_list(
-        &self,
-        warehouses: &BTreeSet<Id>,
-        digest: u64,
-    ) -> Result<(), StoreError> {
-        for warehouse in warehouses {
-            let name = format!("{LAST_LIST_FACT}{warehouse}");
-            self.set_fact(&name, digest).await?;
-        }
-        Ok(())
+    pub(crate) async fn note_last_list(&self, records: u64, digest: u64) -> Result<(), StoreError> {
+        self.set_fact(&format!("{LAST_LIST_FACT}{records}"), digest)
+            .await
     }
 
-    /// The warehouses whose last imported list has this digest.
+    /// The digest of the list that was last imported into these records.
     #[cfg(feature = "service")]
-    pub(crate) async fn warehouses_with_last_list(
-        &self,
-        digest: u64,
-    ) -> Result<BTreeSet<Id>, StoreError> {
-        let select = Statement::new(&SELECT_FACTS_WITH_VALUE, [digest.into()]);
-        let names = self.query_rows(select, |row| row.string("name")).await?;
-        let warehouse =
-            |name: &String| Id::new(name.strip_prefix(LAST_LIST_FACT)?.parse().ok()?).ok();
-        Ok(names.iter().filter_map(warehouse).collect())
+    pub(crate) async fn last_list(&self, records: u64) -> Result<Option<u64>, StoreError> {
+        self.fact(&format!("{LAST_LIST_FACT}{records}")).await
     }
 
     /// Commits a dummy change to test whether commits finish. A primary that has lost its replica
@@ -209,7 +188,7 @@ impl Transaction {
 }
 
 /// A statement that reads a number.
-fn select_fact(name: &'static str) -> Statement<'static> {
+fn select_fact(name: &str) -> Statement<'_> {
     Statement::new(&SELECT_FACT, [name.into()])
 }
 

@@ -83,7 +83,8 @@ pub(crate) async fn only_a_repeated_list_is_doubted(shop: &Shop) {
     inventory.remove("MUG", 1).await.unwrap();
     inventory.close().await;
 
-    // Neither another warehouse's list, nor a count, nor a delivery makes the list a new one.
+    // No list of other items or another warehouse, count or delivery makes the list a new one.
+    shop.apply("sku,stock\nCAP,5\n").await.is_clean();
     shop.apply_with(list, &["--warehouse=1"]).await.is_clean();
     shop.apply("sku,stock,counted\nPEN,5,4\n").await.is_clean();
     shop.apply_with("sku,qty\nPEN,1\n", &["--add=7"])

@@ -1,13 +1,14 @@
 //! Recognises a list that has been applied before, as when the export behind a nightly import has
-//! stopped. For each warehouse, the database keeps the digest of the last list.
+//! stopped. For each set of records that a list has named, the database keeps the digest of the
+//! last such list. So the lists of several suppliers can take turns in one warehouse.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 use sha2::{Digest as _, Sha256};
 
 use super::batches::ResolvedRow;
 use super::objections::{Objection, Objections};
-use crate::domain::operation::{Id, MAX_INTEGER, StockKey};
+use crate::domain::operation::{MAX_INTEGER, StockKey};
 use crate::domain::sku::Sku;
 use crate::files::read::options::{Doubt, Options};
 use crate::inventory::{Error, Inventory};
@@ -24,11 +25,12 @@ pub(super) struct RepeatedListCheck {
 
 #[derive(Debug, Default)]
 pub(super) struct List {
-    /// The sum of the rows' hashes, so that neither their order nor any other column matters.
+    /// The digest of the records that the rows name. `None` if the list is not to be remembered.
+    records: Option<u64>,
+    /// The digest of these records with their quantities.
     digest: u64,
-    warehouses: BTreeSet<Id>,
-    /// The warehouses whose last list this is, unless the user has accepted that.
-    repeated: BTreeSet<Id>,
+    /// Whether this is the last list for its records, and the user has not accepted that.
+    is_repeated: bool,
 }
 
 impl RepeatedListCheck {
@@ -42,9 +44,12 @@ impl RepeatedListCheck {
         let (name, is_summed) = (&row.name, options.sums_repeated_rows());
         let sku = name.sku.as_ref().map_or("", Sku::as_str);
         let (variant, warehouse) = (name.variant_id.unwrap_or_default(), name.warehouse_id);
-        self.list
-            .add(&format!("{sku},{variant},{warehouse},{units},{is_summed}"));
-        self.list.warehouses.insert(warehouse);
+        let name = format!("{sku},{variant},{warehouse}");
+        add_to_digest(self.list.records.get_or_insert_default(), &name);
+        add_to_digest(
+            &mut self.list.digest,
+            &format!("{name},{units},{is_summed}"),
+        );
         let Some(record) = record else {
             return;
         };
@@ -66,14 +71,16 @@ impl RepeatedListCheck {
     ) -> Result<List, Error> {
         let mut list = self.list;
         if self.is_partial {
-            list.warehouses.clear();
+            list.records = None;
         }
-        if !list.warehouses.is_empty() && !to.is_accepted(Doubt::Again) {
+        if let Some(records) = list.records
+            && !to.is_accepted(Doubt::Again)
+        {
             let store = inventory.instance().store();
-            list.repeated = store.warehouses_with_last_list(list.digest).await?;
+            list.is_repeated = store.last_list(records).await? == Some(list.digest);
         }
-        for (key, (line, surplus)) in self.raises {
-            if surplus > 0 && list.repeated.contains(&key.warehouse_id) {
+        for (line, surplus) in self.raises.into_values() {
+            if surplus > 0 && list.is_repeated {
                 to.raise(line, Objection::RepeatedList);
             }
         }
@@ -81,19 +88,23 @@ impl RepeatedListCheck {
     }
 }
 
-impl List {
-    fn add(&mut self, text: &str) {
-        let bytes = Sha256::digest(text).into_iter();
-        let hash = bytes
-            .take(6)
-            .fold(0, |hash, byte| hash << 8 | u64::from(byte));
-        self.digest = (self.digest + hash) % MAX_INTEGER;
-    }
+/// A digest is the sum of the rows' hashes, so that the order of the rows does not matter.
+fn add_to_digest(digest: &mut u64, row: &str) {
+    let bytes = Sha256::digest(row).into_iter();
+    let hash = bytes
+        .take(6)
+        .fold(0, |hash, byte| hash << 8 | u64::from(byte));
+    *digest = (*digest + hash) % MAX_INTEGER;
+}
 
-    /// Remembers this as the last list of its warehouses.
+impl List {
+    /// Remembers this as the last list for its records.
     pub(super) async fn note_as_applied(&self, inventory: &Inventory) -> Result<(), Error> {
-        let store = inventory.instance().store();
-        Ok(store.note_last_list(&self.warehouses, self.digest).await?)
+        if let Some(records) = self.records {
+            let store = inventory.instance().store();
+            store.note_last_list(records, self.digest).await?;
+        }
+        Ok(())
     }
 
     /// Whether the list is repeated, and units of this row have left since the first pass.
@@ -106,6 +117,6 @@ impl List {
             .quantity
             .zip(stock)
             .is_some_and(|(units, stock)| units.get() > stock);
-        is_raised && row.expected.is_none() && self.repeated.contains(&row.name.warehouse_id)
+        is_raised && row.expected.is_none() && self.is_repeated
     }
 }

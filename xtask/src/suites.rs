@@ -27,6 +27,8 @@ pub(crate) const SHORT_BUILD: &[&str] = &[
     "--features=redlock/server-tests,stock/server-tests",
     // Only the simulation and the timed tests gain more from optimisation than it costs.
     "--config=profile.dev.package.redlock.opt-level=0",
+    // Only a build that is repeated after each edit pays back the time that this takes.
+    "--config=build.incremental=false",
 ];
 
 /// The targets of the short suite. NOTE: they must have every test that [`SHORT`] matches.

@@ -51,7 +51,7 @@ fn relative_links_resolve_and_stay_in_their_package() {
 
 /// Messages and alerts send users to these pages. Each entry has a page, and what the user looks
 /// for there.
-const NAMED_BY_PROGRAMS: [(&str, &str); 6] = [
+const NAMED_BY_PROGRAMS: [(&str, &str); 5] = [
     // The error of `stock backup` on MySQL and MariaDB.
     ("stock/docs/backup.md", "\n## Restore\n"),
     // Two messages of `stock import`.

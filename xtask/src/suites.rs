@@ -3,14 +3,18 @@
 
 /// The short suite: `cargo xtask test`. It leaves these to the long suite, line by line: three
 /// tiers, the older releases, three further setups of the repositories' checks, the failures of
-/// servers with replicas, the demo, and the other tests that take longest.
+/// servers with replicas, forwarding, the demo, the details of imports, and the other tests that
+/// take longest.
 pub(crate) const SHORT: &str = "\
     (package(=redlock) | package(=stock)) & not test(/(^|::)(system|containers|timed)::/) \
     & not test(/::older_releases$/) \
     & not test(/::servers::(row_lock|resident_on_sqlite|resident_in_one_instance)$/) \
     & not test(/^servers::(nodes::(cluster|sentinel)|cli::failovers|service::database_hosts)::/) \
     & not test(/^servers::(nodes|cli)::lost_keys::/) \
+    & not test(/^servers::forwarding::/) \
     & not test(/::program::demo::/) \
+    & not test(/^standalone::program::files::\\w+::/) \
+    & not test(/::(seeded|checkout|cache::owners|expiry::effort)::/) \
     & not test(/::(crontab|order_model)::|::the_documented_shell_examples_/) \
     & not test(/::an_import_of_a_large_file_|_respond_alike_to_random_requests$/)";
 
@@ -40,9 +44,9 @@ pub(crate) const SHORT_TARGETS: &[&str] = &[
 ];
 
 /// The slow suite: tests that take long, and that few changes can break.
-const SLOW: [&str; 12] = [
+const SLOW: [&str; 16] = [
     // They test the chaos checks and the benches, and not the product.
-    "package(=chaos) & test(/::planted::/)",
+    "package(=chaos) & test(/::planted::|^system::program::/)",
     "test(/^system::bench::/)",
     // Random requests from the OpenAPI description.
     "test(/^system::schemathesis::/)",
@@ -64,6 +68,15 @@ const SLOW: [&str; 12] = [
     "test(/^timed::containers::/)",
     // When a slow writer keeps its role. The long suite runs one hand-over, as a chaos scenario.
     "test(/^timed::slow_writer::/)",
+    // The demo gets only fixes, and the long suite has its other tests.
+    "test(/^system::(control_room::)?demo::/)",
+    // nginx's timeouts, and a client's check for a replaced cluster, take a minute each. The long
+    // suite runs a rolling update behind HAProxy.
+    "test(/^system::(nginx|nodes::replaced_cluster)::/)",
+    // The same rules under load. The other suites check them with fewer holds and baskets.
+    "test(/^system::(mass_expiry::|galera::baskets_)/)",
+    // The long suite runs these on MariaDB.
+    "test(/^system::restore::containers::|^checks::.*(copy|order_model)::.*::containers::/)",
     // Only the clock and the start of the watchdog can break it.
     "test(/^system::cli::valgrind::/)",
 ];

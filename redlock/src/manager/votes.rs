@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use super::Redlock;
 use super::inspect::{NodeInspection, NodeState};
-use crate::error::{Cause, LockError};
+use crate::error::{Cause, LockError, NodeFailure};
 use crate::lock::{RequestedNames, RetryPolicy};
 use crate::protocol::quorum::quorum;
 
@@ -103,8 +103,18 @@ impl Redlock {
     /// Returns the votes according to the current state of the connections, without sending a
     /// request.
     pub fn votes(&self) -> Votes {
+        self.votes_after(&[])
+    }
+
+    /// Like [`votes`](Self::votes), but the `failures` of an attempt take precedence.
+    pub fn votes_after(&self, failures: &[NodeFailure]) -> Votes {
         let status = self.node_status();
-        Votes::from_causes(status.iter().map(|(_, ineligible)| ineligible.as_ref()))
+        Votes::from_causes(status.iter().map(|(node, ineligible)| {
+            let failure = failures.iter().find(|failure| failure.node == *node);
+            failure
+                .map(|failure| &failure.cause)
+                .or(ineligible.as_ref())
+        }))
     }
 
     /// Returns how long the restart guard lasts, or `None` if it is off.

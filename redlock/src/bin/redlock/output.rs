@@ -175,6 +175,7 @@ pub(crate) struct FatalError {
     pub(crate) message: String,
     /// Extra fields for the JSON output.
     pub(crate) details: Map<String, Value>,
+    pub(crate) failed_nodes: Box<[NodeFailure]>,
 }
 
 impl FatalError {
@@ -184,6 +185,7 @@ impl FatalError {
             code,
             message: message.into(),
             details: Map::new(),
+            failed_nodes: Box::default(),
         }
     }
 
@@ -276,7 +278,8 @@ impl FatalError {
     }
 
     /// Adds the nodes that failed.
-    pub(crate) fn with_failed_nodes(self, nodes: &[NodeFailure]) -> Self {
+    pub(crate) fn with_failed_nodes(mut self, nodes: &[NodeFailure]) -> Self {
+        self.failed_nodes = nodes.into();
         self.with_detail("nodes", nodes.iter().map(node_failure_json).collect())
     }
 }

@@ -4,6 +4,7 @@ mod acquire;
 mod child;
 mod conflicts;
 mod process_tree;
+mod restart_guard;
 mod signals;
 mod supervisor;
 mod target;

@@ -4,7 +4,7 @@ use std::process::Output;
 use std::time::Instant;
 
 use futures_util::future::join_all;
-use testkit::{RedisServer, Restart};
+use testkit::{RedisServer, Restart, eventually};
 
 use crate::support::accidents::set_policy;
 use crate::support::cli::{assert_status, output, script, stderr};
@@ -56,6 +56,57 @@ async fn a_lone_job_waits_once_for_a_node_that_lost_keys_however_short_its_wait(
         let ran = run(&server, options, "false").await;
         assert_status(&ran, 3);
         assert_eq!(stderr(&ran), "");
+    });
+    join_all(cases).await;
+}
+
+/// Another client's lock, which no eviction under `volatile-ttl` reaches.
+async fn hold(server: &RedisServer, name: &str) {
+    let value = "host-a:_rtIYy_tZhciEruJu2R77x_dY6o";
+    command(server, &["SET", name, value, "EX", "86400"]).await;
+}
+
+/// The ways to give way to a holder, each with its exit status.
+const GIVING_WAY: [(&str, i32); 4] = [
+    ("--if-held skip", 0),
+    ("--if-held skip --wait 0", 0),
+    ("--wait 0", 75),
+    ("--wait 0 --shared", 75),
+];
+
+#[tokio::test]
+async fn a_run_gives_way_at_once_to_a_holder_on_a_node_that_has_evicted_another_key() {
+    let server = aged_server().await;
+    hold(&server, "job").await;
+    server.evict().await.unwrap();
+    let servers = [server];
+    for (options, status) in GIVING_WAY.into_iter().chain([("--wait 100ms", 75)]) {
+        // The guard outlasts the test's patience, so a run that waits for it fails the test.
+        let options = format!("{options} --restart-guard 600");
+        let options = Vec::from_iter(options.split(' '));
+        let ended = output(script(&servers, &options, "exit 3")).await;
+        assert_status(&ended, status);
+        let names_holder = stderr(&ended).contains("`job` is held by host-a");
+        assert_eq!(names_holder, status == 75, "{ended:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_run_that_waits_for_lost_keys_gives_way_to_a_holder_that_appears_meanwhile() {
+    let cases = GIVING_WAY.map(async |(options, status)| {
+        let server = aged_server().await;
+        server.evict().await.unwrap();
+        // With less uptime than that, the node would count as having just started.
+        tokio::time::sleep(2 * SECOND).await;
+        let options = format!("{options} --restart-guard 600");
+        let options = Vec::from_iter(options.split(' '));
+        let run = output(script(std::slice::from_ref(&server), &options, "exit 3"));
+        let holder = async {
+            eventually(async || !server.keys("*marker*").await.is_empty()).await;
+            tokio::time::sleep(2 * SECOND).await;
+            hold(&server, "job").await;
+        };
+        assert_status(&tokio::join!(run, holder).0, status);
     });
     join_all(cases).await;
 }

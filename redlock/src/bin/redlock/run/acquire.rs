@@ -4,7 +4,6 @@ use std::mem::{Discriminant, discriminant};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use redlock::internals::CONNECT_GRACE_PERIOD;
 use redlock::internals::{hint_for_tests, holder_in_words, join_failures};
 use redlock::{Cause, Guard, Inspection, LockError, LockRequest, NodeFailure, Redlock};
 use serde_json::json;
@@ -12,13 +11,15 @@ use tokio::time::sleep;
 
 use crate::options::{IfHeld, Run, Wait};
 use crate::output::{self, FatalError, Output, RESTART_GUARD_OFF_FLAG};
-use crate::run::conflicts::{blocking_names, outer_run_hint};
+use crate::run::conflicts::{blocking_names, find_holder, outer_run_hint};
+use crate::run::restart_guard::{has_restart_guard, wait_for_lost_keys};
 use crate::run::target::LockTarget;
-use crate::status::UNAVAILABLE;
 
 /// After waiting this long for the lock, we print the reason, and then check it again at this
 /// interval.
 const EXPLAIN_WAIT_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a run that does not wait for a holder looks for one during a restart guard.
+const HOLDER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The cause of a wait.
 #[derive(PartialEq)]
@@ -38,18 +39,9 @@ pub(crate) async fn acquire_or_skip(
     options: &Run,
     output: Output,
 ) -> Result<Option<Guard>, FatalError> {
-    let acquiring = async {
-        let started = Instant::now();
-        let acquired = acquire_as_asked(redlock, target, options).await;
-        let is_unavailable = matches!(&acquired, Err(error) if error.status == UNAVAILABLE);
-        if is_unavailable && wait_out_lost_keys(redlock, started.elapsed(), output).await {
-            return acquire_as_asked(redlock, target, options).await;
-        }
-        acquired
-    };
     let guard = tokio::select! {
         biased;
-        acquired = acquiring => acquired?,
+        acquired = acquire_despite_lost_keys(redlock, target, options, output) => acquired?,
         error = keep_explaining_wait(redlock, target, options, output) => return Err(error),
     };
     if let Some(guard) = &guard {
@@ -58,6 +50,45 @@ pub(crate) async fn acquire_or_skip(
         guard.renew_fast();
     }
     Ok(guard)
+}
+
+/// Acquires the lock as asked, but waits beyond `--wait` for a node that may have lost keys.
+///
+/// That node's restart guard starts when a client notices the loss, which may be hours after it. A
+/// lone nightly job with a short `--wait` would otherwise fail after each day with a flush.
+async fn acquire_despite_lost_keys(
+    redlock: &Redlock,
+    target: &LockTarget<'_>,
+    options: &Run,
+    output: Output,
+) -> Result<Option<Guard>, FatalError> {
+    let started = Instant::now();
+    let mut has_warned = false;
+    loop {
+        let error = match acquire_as_asked(redlock, target, options).await {
+            Err(error) if has_restart_guard(&error.failed_nodes) => error,
+            acquired => return acquired,
+        };
+        // Nodes that do not vote still show a holder. After the wait, it may have finished.
+        match find_holder(redlock, target).await {
+            Some(_) if options.if_held == IfHeld::Skip => return Ok(None),
+            Some(holder) => return Err(holder.into_error(redlock, target).await),
+            None => {}
+        }
+        let Some(left) = wait_for_lost_keys(redlock, &error.failed_nodes, started.elapsed()) else {
+            return Err(error);
+        };
+        if !std::mem::replace(&mut has_warned, true) {
+            output.warn(&format!(
+                "a node may have lost keys, so this run waits {} for the restart guard, despite \
+                 --wait",
+                output::format_seconds(left)
+            ));
+        }
+        let gives_way = options.if_held == IfHeld::Skip || options.wait == Some(Wait::TryOnce);
+        let pause = if gives_way { Duration::ZERO } else { left };
+        sleep(pause.max(HOLDER_POLL_INTERVAL)).await;
+    }
 }
 
 /// Acquires the lock, waiting or skipping as `--wait` and `--if-held` say.
@@ -81,28 +112,6 @@ async fn acquire_as_asked(
         Ok(guard) => Ok(Some(guard)),
         Err(error) => Err(error_with_held_names(redlock, target, error).await),
     }
-}
-
-/// If a quorum needs a node that may have lost keys, waits for its restart guard, unless the run
-/// has already `waited` that long. Returns whether a quorum votes afterwards.
-///
-/// This guard starts when a client notices the loss, which may be hours after it. A lone nightly
-/// job with a short `--wait` would otherwise fail after each day with a flush.
-async fn wait_out_lost_keys(redlock: &Redlock, waited: Duration, output: Output) -> bool {
-    let failures = redlock.node_failures();
-    let is_due = failures.iter().any(NodeFailure::may_have_lost_keys)
-        && redlock
-            .restart_guard_length()
-            .is_some_and(|length| waited < length);
-    let votes = redlock.votes();
-    let Some(left) = votes.quorum_in().filter(|_| is_due && !votes.has_quorum()) else {
-        return false;
-    };
-    output.warn(&format!(
-        "a node may have lost keys, so this run waits {} for the restart guard, despite --wait",
-        output::format_seconds(left)
-    ));
-    redlock.ready(left + CONNECT_GRACE_PERIOD).await
 }
 
 /// Waits up to `wait` for the lock. If the time runs out and no holder is known, this makes a final
@@ -313,6 +322,11 @@ async fn acquire_unless_held(
             LockError::Unavailable {
                 is_lasting: true, ..
             } => return Err(error.into()),
+            LockError::Unavailable { nodes, .. }
+                if has_restart_guard(nodes) && find_holder(redlock, target).await.is_some() =>
+            {
+                return Ok(None);
+            }
             // Retry while no quorum is available, because nodes that have just started will vote
             // soon. Without `--wait`, wait for such nodes even past the limit, but not for one that
             // has lost keys, because it may keep losing them.

@@ -2,11 +2,14 @@
 //! `redlock run` holds them.
 
 use std::env;
+use std::time::Duration;
 
 use futures_util::future::join_all;
+use redlock::internals::holder_in_words;
 use redlock::{Cause, LockState, Redlock, Resource};
+use serde_json::json;
 
-use crate::output;
+use crate::output::{self, FatalError};
 use crate::run::target::LockTarget;
 
 /// The environment variable that lists the names locked by the nearest enclosing run.
@@ -56,11 +59,9 @@ async fn read_blocking_names(
     target: &LockTarget<'_>,
     resource: &Resource,
 ) -> Vec<String> {
-    let may_share =
-        |owner: &str| owner == "redlock:shared" && matches!(target, LockTarget::Shared(_));
     // Unlike an inspection, a watch does not wait for a node that hangs.
     let is_blocking = async |name: &String| match redlock.watch(name).changed().await {
-        LockState::Held { owner, .. } => !may_share(&owner),
+        LockState::Held { owner, .. } => !may_share(target, &owner),
         LockState::Unknown { nodes, .. } => nodes.iter().any(|node| node.cause == Cause::WrongType),
         _ => false,
     };
@@ -70,4 +71,59 @@ async fn read_blocking_names(
         .zip(join_all(names.iter().map(is_blocking)).await);
     let held = findings.filter(|(_, is_held)| *is_held);
     held.map(|(name, _)| name.clone()).collect()
+}
+
+fn may_share(target: &LockTarget<'_>, owner: &str) -> bool {
+    owner == "redlock:shared" && matches!(target, LockTarget::Shared(_))
+}
+
+/// A client that keeps a run from its lock.
+pub(crate) struct Holder {
+    name: String,
+    owner: String,
+    remaining: Duration,
+}
+
+impl Holder {
+    /// Returns the error for a run that does not wait for this holder any longer.
+    pub(crate) async fn into_error(self, redlock: &Redlock, target: &LockTarget<'_>) -> FatalError {
+        let message = format!(
+            "`{}` is held by {}{}",
+            self.name,
+            holder_in_words(&self.owner),
+            outer_run_hint(target).unwrap_or_default()
+        );
+        FatalError::contended(message)
+            .with_detail("retry_after_ms", json!(output::millis(self.remaining)))
+            .with_detail("holder", json!(self.owner))
+            .with_detail("held", json!(blocking_names(redlock, target).await))
+    }
+}
+
+/// Returns a holder if the lock is held, or every slot is. This only reads, so it also works on
+/// nodes that do not vote.
+pub(crate) async fn find_holder(redlock: &Redlock, target: &LockTarget<'_>) -> Option<Holder> {
+    let holder_of_name = async |name: &String| {
+        let inspection = redlock.inspect(name).await;
+        let LockState::Held {
+            owner, remaining, ..
+        } = inspection.state()
+        else {
+            return None;
+        };
+        let is_blocking = !inspection.is_blocked_by_data() && !may_share(target, &owner);
+        is_blocking.then(|| Holder {
+            name: name.clone(),
+            owner,
+            remaining,
+        })
+    };
+    let holder_of_choice = async |choice: &Resource| {
+        let holders = join_all(choice.names().iter().map(holder_of_name)).await;
+        holders.into_iter().flatten().next()
+    };
+    let choices = target.alternative_resources();
+    let holders = join_all(choices.iter().map(holder_of_choice)).await;
+    let holders: Option<Vec<_>> = holders.into_iter().collect();
+    holders?.into_iter().min_by_key(|holder| holder.remaining)
 }

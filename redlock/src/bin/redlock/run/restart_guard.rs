@@ -1,0 +1,26 @@
+//! Decides whether a run waits for a restart guard beyond its `--wait`.
+
+use std::time::Duration;
+
+use redlock::{Cause, NodeFailure, Redlock};
+
+/// Whether one of the `failures` of an attempt is a restart guard.
+pub(crate) fn has_restart_guard(failures: &[NodeFailure]) -> bool {
+    let is_guard = |failure: &NodeFailure| matches!(failure.cause, Cause::Quarantined { .. });
+    failures.iter().any(is_guard)
+}
+
+/// Returns how long a quorum needs to vote again, if one of the `failures` of an attempt is a node
+/// that may have lost keys. Returns `None` if the run, which has already `waited`, should give up.
+pub(crate) fn wait_for_lost_keys(
+    redlock: &Redlock,
+    failures: &[NodeFailure],
+    waited: Duration,
+) -> Option<Duration> {
+    if !failures.iter().any(NodeFailure::may_have_lost_keys) {
+        return None;
+    }
+    let left = redlock.votes_after(failures).quorum_in()?;
+    let length = redlock.restart_guard_length()?;
+    (waited + left <= 2 * length).then_some(left)
+}

@@ -53,7 +53,10 @@ enum Accident {
     Eviction(&'static str),
     /// The policy evicts only for a moment.
     PolicyChangesBack,
-    DeletionOfAllKeys,
+    /// With or without `CONFIG RESETSTAT` afterwards.
+    DeletionOfAllKeys {
+        resets_statistics: bool,
+    },
     RestartWithoutInfo,
     Failover,
     /// The new primary rejects writes at first, because it has no replica yet.
@@ -61,7 +64,7 @@ enum Accident {
     FailoverAndBack,
 }
 
-const ACCIDENTS: [Accident; 12] = [
+const ACCIDENTS: [Accident; 13] = [
     Accident::Command("FLUSHDB", 1),
     Accident::Command("FLUSHALL", 1),
     Accident::Command("SWAPDB 0 1", 1),
@@ -69,7 +72,12 @@ const ACCIDENTS: [Accident; 12] = [
     Accident::Eviction("volatile-lru"),
     Accident::Eviction("volatile-ttl"),
     Accident::PolicyChangesBack,
-    Accident::DeletionOfAllKeys,
+    Accident::DeletionOfAllKeys {
+        resets_statistics: false,
+    },
+    Accident::DeletionOfAllKeys {
+        resets_statistics: true,
+    },
     Accident::RestartWithoutInfo,
     Accident::Failover,
     Accident::FailoverWithMinReplicas,
@@ -117,13 +125,14 @@ impl Accident {
                 };
                 rival.overlaps(&server.url(), accident).await
             }
-            Self::DeletionOfAllKeys => {
+            Self::DeletionOfAllKeys { resets_statistics } => {
                 let server = RedisServer::start().await.unwrap();
                 let accident = async {
                     let script = "return redis.call('DEL', unpack(redis.call('KEYS', '*')))";
                     command(&server, &["EVAL", script, "0"]).await;
-                    // `INFO` shows nothing, so a new process relies on the holder's next check.
-                    sleep(6 * SECOND).await;
+                    if resets_statistics {
+                        command(&server, &["CONFIG", "RESETSTAT"]).await;
+                    }
                 };
                 rival.overlaps(&server.url(), accident).await
             }

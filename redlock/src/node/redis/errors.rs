@@ -168,7 +168,14 @@ pub(super) fn classify_operation_error(text: &str) -> NodeError {
         .iter()
         .any(|start| words.starts_with(start))
     {
-        return server_error(Cause::Auth, text);
+        // The handshake has tried the other commands.
+        let lacks_set = text.contains(" (SET ");
+        let error = server_error(Cause::Auth, text);
+        return if lacks_set {
+            error.with_advice("the user needs the permission +set")
+        } else {
+            error
+        };
     }
     let is_unknown = words.starts_with("Unknown ") || words.starts_with("unknown command");
     let cause = text.split(' ').next().and_then(cause_of_code);

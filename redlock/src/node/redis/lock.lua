@@ -116,17 +116,33 @@ end
 -- A marker is stale if it lacks a fact that the script can read now, and a flush deletes it.
 -- `check_marker` then writes a new one. "Why lost keys are safe" in proofs.md has the rules.
 
+-- A marker's ttl starts at three years, which every server allows, so the ttl tells its age.
+local MARKER_TTL = 94608000000
+
 -- Returns the line of INFO with this name, or nothing if there is none or INFO is not permitted. An
--- id of zeros counts as none, because a server resets `master_replid2` without losing a key.
+-- id of zeros counts as none, because a server resets `master_replid2` without losing a key. The
+-- second result is the whole section.
 local function info_line(section, name)
   local info = try('INFO', section)
   local start = type(info) == 'string' and info:find('\n' .. name .. ':', 1, true)
   local line = start and info:match('%S+', start)
-  return line and not line:find(':00+$') and line
+  return line and not line:find(':00+$') and line, info
 end
 
 local function lacks_fact(marker, fact)
   return fact and not marker:find(fact .. ' ', 1, true)
+end
+
+-- Returns the server's uptime if it has never been promoted and has never run `command`, and
+-- otherwise 0. The statistics prove that only if they list the INFO that this script has run, and
+-- were never reset. Redis 6.2 counts a reset as plain `config`.
+local function uptime_if_never_ran(command)
+  local has_statistics, ran = info_line('commandstats', 'cmdstat_info')
+  local uptime = has_statistics and not ran:find('_' .. command .. ':')
+    and not ran:find('|resetstat:') and not ran:find('_config:')
+    and not info_line('replication', 'master_replid2') and info_line('server', 'uptime_in_seconds')
+  -- The limit keeps most of the marker's ttl.
+  return math.min(1000 * (uptime and uptime:match(':(%d+)') or 0), 1e9)
 end
 
 local comparison = ARGV[#ARGV]
@@ -556,8 +572,6 @@ local function rare_operations()
   -- Replaces the marker if it is stale. Returns its value, its age, and the line of INFO with the
   -- eviction policy, which is false if INFO is not permitted.
   local function check_marker(first, _, _, nonce, has_seen_marker)
-    -- A marker's ttl starts at three years, which every server allows, so the ttl tells its age.
-    local MARKER_TTL, MAX_BACKDATING = 94608000000, 1e9
     local key = KEYS[first]
     local marker, left = holder(key), call('PTTL', key)
     local age = MARKER_TTL - left
@@ -567,14 +581,9 @@ local function rare_operations()
       or lacks_fact(marker, run) or lacks_fact(marker, promotion) or lacks_fact(marker, evictions)
     then
       local stale, swaps = marker, info_line('commandstats', 'cmdstat_swapdb')
-      -- A server that shows no sign of a loss has kept its keys since it started. Backdate its
-      -- marker, so that its first lock need not wait.
-      local uptime = has_seen_marker == '0' and evictions == 'evicted_keys:0' and not promotion
-        and not swaps and not info_line('commandstats', 'cmdstat_flushall')
-        and not info_line('commandstats', 'cmdstat_flushdb')
-        and info_line('server', 'uptime_in_seconds')
-      local seconds = uptime and uptime:match(':(%d+)') or 0
-      age = math.max(math.min(1000 * seconds, age, MAX_BACKDATING), 0)
+      -- A server that has never run SET has never granted a lock. Backdate its marker, so that its
+      -- first lock need not wait.
+      age = has_seen_marker == '0' and math.max(math.min(uptime_if_never_ran('set'), age), 0) or 0
       marker = table.concat({ nonce, run or '', promotion or '', evictions or '', '' }, ' ')
       -- Start with DEL, so that a full node accepts the SET that follows.
       call('DEL', key)

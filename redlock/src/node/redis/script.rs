@@ -9,7 +9,7 @@ use crate::protocol::resource::MAX_TTL_KEY;
 
 /// The operators whose surrounding spaces are removed. NOTE: no string in the script may contain
 /// one of them.
-const SPACED_OPERATORS: [&str; 5] = [", ", " = ", " == ", " ~= ", " + "];
+const SPACED_OPERATORS: [&str; 8] = [", ", " = ", " == ", " ~= ", " + ", " .. ", " < ", " > "];
 
 /// The script without its comments and most of its spaces, because a server accepts at most 16 kB
 /// before the login. Line numbers are preserved.

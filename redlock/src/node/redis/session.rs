@@ -247,7 +247,7 @@ impl Session for RedisSession {
         if self.is_cluster_routed {
             // On a cluster, only check the permissions. `SCRIPT LOAD` would need every shard to be
             // healthy, so each shard gets the script with its first call instead.
-            self.missing_permission = permissions::probe_required_commands(&*self.send).await;
+            self.missing_permission = permissions::probe_required_commands(&self.send).await;
             return Ok(None);
         }
         let (loaded, info) = match self.dialect {
@@ -437,15 +437,18 @@ impl RedisSession {
         options: HandshakeOptions,
     ) -> (CallResult, CallResult) {
         let loading = (self.send)(load);
-        let asking = self.send_info_and_report_max_ttl(options.max_ttl);
         let marker_check = options
             .checks_marker
             .then(|| self.send_marker_check(options.has_seen_marker));
-        let asking = join(asking, OptionFuture::from(marker_check));
-        let checking = permissions::probe_required_commands(&*self.send);
+        let asking = self.send_info_and_report_max_ttl(options.max_ttl);
+        // NOTE: check the marker before the report of `max_ttl`, whose `SET` makes the server a
+        // used one.
+        let asking = join(OptionFuture::from(marker_check), asking);
+        let send = Arc::clone(&self.send);
+        let checking = permissions::probe_required_commands(&send);
         let trying = OptionFuture::from(self.probe_notices());
         let checking_floor = permissions::probe_floor_keys(&*self.send);
-        let (loaded, (info, marker), missing_permission, publishes, without_floor) =
+        let (loaded, (marker, info), missing_permission, publishes, without_floor) =
             join5(loading, asking, checking, trying, checking_floor).await;
         self.missing_permission = missing_permission;
         self.without_floor = without_floor;

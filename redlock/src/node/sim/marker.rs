@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use crate::node::marker::{Comparison, EvictionPolicy, ExpectedMarker, Marker};
 
-/// A node's marker, and what the node remembers of its losses.
+/// A node's marker, and the facts that it is compared with.
 #[derive(Default)]
 pub(super) struct SimMarker {
     stored: Option<StoredMarker>,
     /// How many markers have been written, which gives each a value of its own.
     written: u64,
-    /// Whether the node has been flushed or has evicted a key since it started.
-    has_lost_keys: bool,
+    /// Whether the node has set a key since it started.
+    is_used: bool,
     starts: u64,
     evictions: u64,
 }
@@ -27,17 +27,19 @@ struct StoredMarker {
 impl SimMarker {
     pub(super) fn note_start(&mut self) {
         self.starts += 1;
-        self.has_lost_keys = false;
+        self.is_used = false;
+    }
+
+    pub(super) fn note_use(&mut self) {
+        self.is_used = true;
     }
 
     pub(super) fn note_flush(&mut self) {
         self.stored = None;
-        self.has_lost_keys = true;
     }
 
     pub(super) fn note_eviction(&mut self) {
         self.evictions += 1;
-        self.has_lost_keys = true;
     }
 
     /// Whether a call that expects this marker may run.
@@ -67,9 +69,10 @@ impl SimMarker {
             }
             age = age.min(stored_age);
         }
-        if has_seen_marker || self.has_lost_keys {
+        if has_seen_marker || self.is_used {
             age = Duration::ZERO;
         }
+        self.note_use();
         self.written += 1;
         let marker = Marker {
             value: self.written.to_be_bytes().into(),

@@ -296,6 +296,7 @@ impl Server {
         let (now, own) = (self.expire_keys(), caller.handle);
         if request.uses_counters() {
             self.counters.start_call(now, caller.time);
+            self.marker.note_use();
         }
         if let Some(response) = self.apply_if_reader_request(request, now, own) {
             return response;

@@ -47,7 +47,7 @@ async fn no_flush_eviction_restart_or_failover_gives_a_second_holder() {
 }
 
 #[tokio::test]
-async fn a_server_that_has_never_lost_keys_grants_its_first_lock_at_once() {
+async fn a_server_that_has_never_run_set_grants_its_first_lock_at_once() {
     let narrow = rules_of_the_guide()
         .join(" ")
         .replace("~*", "~app:* ~redlock:*");
@@ -72,6 +72,31 @@ async fn a_server_that_has_never_lost_keys_grants_its_first_lock_at_once() {
 }
 
 #[tokio::test]
+async fn looking_at_an_unused_server_does_not_delay_its_first_lock() {
+    let server = aged_server().await;
+    command(&server, &["HSET", "data", "of", "another program"]).await;
+    let observer = builder(&server.url()).observer().build().unwrap();
+    assert_eq!(observer.inspect("app:job").await.holder(), None);
+    assert_eq!(observer.list("").await.unwrap().locks, []);
+    let preflight = observer.preflight().await;
+    assert!(preflight.has_quorum(), "{preflight}");
+    locks_at_once(&client(&server.url())).await;
+}
+
+#[tokio::test]
+async fn a_server_that_has_run_set_pauses_its_first_lock_once() {
+    let server = aged_server().await;
+    // Another library's lock, which is lost without a trace in the statistics of flushes.
+    command(&server, &["SET", "job", "theirs", "NX", "PX", "1000"]).await;
+    command(&server, &["DEL", "job"]).await;
+    let redlock = client(&server.url());
+    let error = redlock.try_lock("job").await.unwrap_err();
+    assert!(error.to_string().contains("may have lost keys"), "{error}");
+    redlock.lock("job").await.unwrap().release().await.unwrap();
+    locks_at_once(&client(&server.url())).await;
+}
+
+#[tokio::test]
 async fn locks_go_on_while_a_neighbour_flushes_or_swaps_other_databases() {
     let server = aged_server().await;
     let url = server.url() + "/3";
@@ -90,7 +115,14 @@ async fn locks_go_on_while_a_neighbour_flushes_or_swaps_other_databases() {
 async fn a_database_that_is_swapped_with_another_ones_locks_does_not_vote() {
     let server = aged_server().await;
     locks_at_once(&client(&server.url())).await;
-    locks_at_once(&client(&(server.url() + "/1"))).await;
+    let neighbour = client(&(server.url() + "/1"));
+    neighbour
+        .lock("job")
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     command(&server, &["SWAPDB", "0", "1"]).await;
     let error = client(&server.url()).try_lock("job").await.unwrap_err();
     assert!(error.to_string().contains("may have lost keys"), "{error}");

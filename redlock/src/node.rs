@@ -23,6 +23,8 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 pub(crate) use self::floor::LongCountersReason;
+#[cfg(feature = "redis")]
+pub(crate) use self::info::Fact;
 pub(crate) use self::info::{CLUSTER_WITHOUT_INFO_WARNING, UNVERIFIED_CERTIFICATE_WARNING};
 pub use self::info::{NodeInfo, Role};
 pub use self::marker::Marker;

@@ -136,7 +136,7 @@ impl Redlock {
         let nodes = &self.shared.nodes;
         if self.shared.peers.uses_markers() {
             // The node's status shows the result, which arrives before the response to `INFO`.
-            nodes.start_round(|_| Some(Request::CheckMarker));
+            nodes.start_round(|_| Some(Request::CheckMarker { known: None }));
         }
         let max_ttl = Some(nodes.limits.max_ttl);
         let round = nodes.start_round(|_| Some(Request::Info { max_ttl }));
@@ -149,7 +149,7 @@ impl Redlock {
             .wait_and_snapshot(&round, WaitUntil::Complete, limit, CONNECT_GRACE_PERIOD)
             .await;
         let report = |(node, reply)| match reply {
-            Ok(Reply::Info(info)) => Ok(info.map(|info| *info)),
+            Ok(Reply::Info(info)) => Ok(*info),
             Ok(other) => Err(NodeFailure::unexpected(node, &other)),
             Err(failure) => Err(failure),
         };
@@ -159,7 +159,7 @@ impl Redlock {
     fn list_problems(&self, findings: &NodeFindings) -> Vec<String> {
         let info = match &findings.report {
             Err(failure) => return vec![failure.reason()],
-            Ok(info) => info.as_ref(),
+            Ok(info) => info,
         };
         let mut problems = Vec::new();
         match &findings.rejection {
@@ -216,7 +216,7 @@ impl Redlock {
         } else {
             let status = &findings.status;
             let max_ttl = self.shared.nodes.configured_max_ttl;
-            problems.extend(NodeInfo::problems(info, max_ttl, status.has_marker));
+            problems.extend(info.problems(max_ttl, status.has_marker));
             problems.extend(status.marker_warning.map(str::to_owned));
         }
         // Being cut off is usually also the reason why the node does not vote, which is listed
@@ -262,7 +262,7 @@ impl NodeFindings {
         let long_counters = self.status.long_counters.filter(|_| self.report.is_ok());
         NodePreflight {
             node: node.to_owned(),
-            info: self.report,
+            info: self.report.map(|info| (!info.is_withheld).then_some(info)),
             ineligible,
             restricts_names,
             long_counters: long_counters.map(long_lived_counters_note),

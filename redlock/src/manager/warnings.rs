@@ -31,7 +31,7 @@ impl Redlock {
         let round = nodes.start_round(|_| Some(Request::Info { max_ttl }));
         let snapshot = nodes.wait_for_all(&round, limit).await;
         let warning = |(node, reply)| match reply {
-            Ok(Reply::Info(Some(info))) => Some(format!("{node}: {}", info.eviction_problem()?)),
+            Ok(Reply::Info(info)) => Some(format!("{node}: {}", info.eviction_problem()?)),
             _ => None,
         };
         snapshot.replies(nodes).filter_map(warning).collect()

@@ -281,19 +281,19 @@ impl SharedState {
         HandshakeOptions {
             max_ttl: eligibility.max_ttl(),
             checks_marker: eligibility.checks_marker(),
-            has_seen_marker: eligibility.marker.is_known(),
+            known_marker: eligibility.marker.value(),
         }
     }
 
     /// Loads the script on the server, and records its `INFO` and its marker.
     async fn handshake(&self, session: &mut impl Session) -> Result<(), NodeError> {
         let info = session.handshake(self.handshake_options()).await?;
-        self.record_handshake(session, info.as_ref());
+        self.record_handshake(session, &info);
         Ok(())
     }
 
     /// Records what the handshake of `session` found out about the server.
-    fn record_handshake(&self, session: &impl Session, info: Option<&NodeInfo>) {
+    fn record_handshake(&self, session: &impl Session, info: &NodeInfo) {
         let mut known = self.known.lock();
         known.handshake_at = Some(Instant::now());
         known.silent_since = None;
@@ -308,7 +308,7 @@ impl SharedState {
     }
 
     /// Records the `INFO` of the connected server.
-    fn record_info(&self, info: Option<&NodeInfo>) {
+    fn record_info(&self, info: &NodeInfo) {
         let mut known = self.known.lock();
         known.eligibility.update_from_info(&self.name, info);
         self.record_response(known, info);
@@ -316,10 +316,10 @@ impl SharedState {
 
     /// Records that the server is up. Logs each of its problems once, and logs the end of an outage
     /// once the node votes again.
-    fn record_response(&self, mut known: MutexGuard<'_, KnownStatus>, info: Option<&NodeInfo>) {
+    fn record_response(&self, mut known: MutexGuard<'_, KnownStatus>, info: &NodeInfo) {
         known.connection = ConnectionState::Up;
         known.outage = None;
-        known.has_slots |= info.is_some_and(|info| info.cluster);
+        known.has_slots |= info.cluster;
         let votes_again = known.eligibility.ineligibility(&self.name).is_none()
             && std::mem::take(&mut known.has_warned);
         let mut problems = known

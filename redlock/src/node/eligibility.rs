@@ -96,20 +96,19 @@ impl Eligibility {
         let age = self.marker.record(checked);
         // The marker reveals a promotion too, so this planted bug must ignore it as well.
         if let Some(age) = age.filter(|_| !planted("fresh-promotion-ignored")) {
+            let peers = self.peers.as_ref();
+            let min_length = peers.map_or(Duration::ZERO, Peers::min_guard_for_lost_keys);
             self.restart_guard
-                .record_loss(GuardReason::LostKeys, age, self.clock.now());
+                .record_lost_keys(age, min_length, self.clock.now());
         }
     }
 
-    /// Returns the marker for a call with `requests`, if it needs one. A check needs it too,
-    /// because it must not backdate the successor of a marker that this client has seen.
+    /// Returns the marker for a call with `requests`, if it needs one.
     pub(crate) fn marker_for<'a>(
         &mut self,
         mut requests: impl Iterator<Item = &'a Request>,
     ) -> Option<ExpectedMarker> {
-        let is_needed =
-            |request: &Request| request.needs_marker() || matches!(request, Request::CheckMarker);
-        if !self.marker.is_known() || !requests.any(is_needed) {
+        if !self.marker.is_known() || !requests.any(Request::needs_marker) {
             return None;
         }
         self.marker.expect_at(self.clock.now())
@@ -155,7 +154,7 @@ impl Eligibility {
         &mut self,
         name: &str,
         primary: Primary,
-        info: Option<&NodeInfo>,
+        info: &NodeInfo,
     ) {
         let now = self.clock.now();
         let age = primary.age;
@@ -192,15 +191,13 @@ impl Eligibility {
 
     /// Updates the state with the `INFO` of the node called `name`. Without `INFO`, only the marker
     /// and the Sentinels can start the restart guard.
-    pub(crate) fn update_from_info(&mut self, name: &str, info: Option<&NodeInfo>) {
-        let time = info.and_then(|info| info.unix_micros);
+    pub(crate) fn update_from_info(&mut self, name: &str, info: &NodeInfo) {
+        let time = info.unix_micros;
         self.time = time.map(|time| NodeTime::new(time, self.client_clock()));
         let Some(peers) = &self.peers else {
             self.is_replica = false;
             return;
         };
-        let empty = NodeInfo::default();
-        let info = info.unwrap_or(&empty);
         let now = self.clock.now();
         let status = self
             .following
@@ -233,19 +230,14 @@ impl Eligibility {
     }
 
     /// Returns what an operator should change about the node called `name`, which reports `info`.
-    pub(crate) fn problems(
-        &self,
-        name: &str,
-        info: Option<&NodeInfo>,
-        is_cluster: bool,
-    ) -> Vec<String> {
+    pub(crate) fn problems(&self, name: &str, info: &NodeInfo, is_cluster: bool) -> Vec<String> {
         let Some(peers) = &self.peers else {
             return Vec::new();
         };
         let mut problems = if is_cluster {
             vec![CLUSTER_WITHOUT_INFO_WARNING.to_owned()]
         } else {
-            NodeInfo::problems(info, peers.limits.max_ttl, self.marker.is_known())
+            info.problems(peers.limits.max_ttl, self.marker.is_known())
         };
         problems.extend(self.marker.warning().map(str::to_owned));
         let duplicate = peers.duplicate_of(name);
@@ -290,7 +282,7 @@ impl Eligibility {
             Request::Release { .. }
             | Request::Inspect { .. }
             | Request::Info { .. }
-            | Request::CheckMarker => None,
+            | Request::CheckMarker { .. } => None,
             Request::Acquire { .. } => self.ineligibility(name),
             _ if request.needs_marker() && self.marker.failure().is_some() => {
                 self.marker.failure().cloned()
@@ -444,11 +436,11 @@ mod tests {
             ("a move, no age", "c", None, None, Some(11), true, true),
         ] {
             let (mut node, peers) = node();
-            node.record_sentinel_primary("node", primary("ab", Some(99)), Some(&server("1")));
+            node.record_sentinel_primary("node", primary("ab", Some(99)), &server("1"));
             node.record_sentinel_primary(
                 "node",
                 primary(addresses, age),
-                run_id.map(server).as_ref(),
+                &run_id.map_or_else(NodeInfo::withheld, server),
             );
             assert_eq!(
                 node.restart_guard_remaining().map(|it| it.as_secs()),
@@ -477,10 +469,10 @@ mod tests {
             for (run_id, max_ttl) in ["1", "2", "2"].into_iter().zip(told) {
                 node.update_from_info(
                     "node",
-                    Some(&NodeInfo {
+                    &NodeInfo {
                         max_ttl,
                         ..server(run_id)
-                    }),
+                    },
                 );
             }
             assert_eq!(

@@ -50,6 +50,33 @@ pub struct NodeInfo {
     pub max_ttl: Option<Duration>,
     /// The server's time of day, in microseconds since 1970.
     pub(crate) unix_micros: Option<u64>,
+    /// The facts of the marker that the server's `INFO` lacks.
+    pub(crate) missing_facts: Vec<Fact>,
+    /// Whether the server did not respond to `INFO`, so that only `max_ttl` comes from it.
+    pub(crate) is_withheld: bool,
+}
+
+/// A line of `INFO` without which the marker misses some losses of keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Fact {
+    pub(crate) name: &'static str,
+    /// The event that changes the line.
+    reveals: &'static str,
+}
+
+impl Fact {
+    /// The marker also has the `run_id`, but the uptime stands in for that one.
+    #[cfg(feature = "redis")]
+    pub(crate) const ALL: [Self; 2] = [
+        Self {
+            name: "master_replid2",
+            reveals: "a failover",
+        },
+        Self {
+            name: "evicted_keys",
+            reveals: "an eviction",
+        },
+    ];
 }
 
 /// A server's role in replication.
@@ -64,6 +91,15 @@ pub enum Role {
 }
 
 impl NodeInfo {
+    /// Returns the report of a server that does not respond to `INFO`.
+    #[cfg(any(test, feature = "redis"))]
+    pub(crate) fn withheld() -> Self {
+        Self {
+            is_withheld: true,
+            ..Self::default()
+        }
+    }
+
     /// Returns what the server reports about when it started.
     pub(crate) fn start_report(&self) -> StartReport {
         let clock_difference =
@@ -75,26 +111,27 @@ impl NodeInfo {
         }
     }
 
-    /// Returns what an operator should change. `info` is `None` if the user may not run `INFO`, and
-    /// `max_ttl` is the client's own. A node that `has_marker` gets the marker's warning instead.
-    pub(crate) fn problems(
-        info: Option<&Self>,
-        max_ttl: Duration,
-        has_marker: bool,
-    ) -> Vec<String> {
+    /// Returns what an operator should change. `max_ttl` is the client's own. A node that
+    /// `has_marker` gets the marker's warning if it has no uptime.
+    pub(crate) fn problems(&self, max_ttl: Duration, has_marker: bool) -> Vec<String> {
         let mut problems = Vec::new();
-        if !has_marker && info.is_none_or(|info| info.uptime_seconds.is_none()) {
-            let reason = info.map_or("is not permitted", |_| "has no uptime");
+        if has_marker {
+            problems.extend(self.missing_facts.iter().map(|Fact { name, reveals }| {
+                format!("INFO has no {name}, so {reveals} can give a lock two holders")
+            }));
+        } else if self.uptime_seconds.is_none() {
+            let reason = if self.is_withheld {
+                "is not permitted"
+            } else {
+                "has no uptime"
+            };
             problems.push(format!(
                 "INFO {reason}, so restarts of the node cannot be detected"
             ));
         }
-        let Some(info) = info else {
-            return problems;
-        };
-        problems.extend(info.eviction_problem());
-        problems.extend(info.memory_problem());
-        if let Some(ahead) = info
+        problems.extend(self.eviction_problem());
+        problems.extend(self.memory_problem());
+        if let Some(ahead) = self
             .clock_ahead_ms
             .filter(|ahead| ahead.unsigned_abs() > CLOCK_DIFFERENCE_WARNING_MS)
         {
@@ -104,10 +141,10 @@ impl NodeInfo {
                  longer to vote after a restart"
             ));
         }
-        match info.max_ttl {
-            // Do not warn on a server of a cluster, because only one shard can read the key
-            // `redlock:max_ttl`.
-            None if info.cluster => {}
+        match self.max_ttl {
+            // Do not warn on a server that may be part of a cluster, because only one shard can
+            // read the key `redlock:max_ttl`.
+            None if self.cluster || self.is_withheld => {}
             None => problems.push(
                 "the key redlock:max_ttl is not permitted, so this client cannot learn whether \
                  other clients use longer leases"

@@ -115,6 +115,17 @@ impl MarkerState {
         self.known.is_some()
     }
 
+    /// Returns the value of the marker that the client has last seen.
+    pub(crate) fn value(&self) -> Option<Arc<[u8]>> {
+        Some(Arc::clone(&self.known.as_ref()?.value))
+    }
+
+    /// Whether the last check found a marker younger than `time`, on a node that may evict keys.
+    pub(crate) fn may_have_evicted_within(&self, time: Duration) -> bool {
+        let known = self.known.as_ref();
+        known.is_some_and(|known| known.policy == EvictionPolicy::MayEvict && known.age < time)
+    }
+
     pub(crate) fn failure(&self) -> Option<&NodeError> {
         self.failure.as_ref()
     }

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 use crate::clock::Clock;
 use crate::failpoint::planted;
 use crate::node::NodeInfo;
-use crate::protocol::limits::Limits;
+use crate::protocol::limits::{Limits, MIN_GUARD_FOR_LOST_KEYS};
 use crate::protocol::restart::RestartGuard;
 
 /// What the nodes of one manager know about each other: which server each one is connected to, and
@@ -109,6 +109,14 @@ impl Peers {
     pub fn restart_guard_period(&self) -> Option<Duration> {
         let reported = self.longer_max_ttl_of_other_clients().unwrap_or_default();
         self.limits.restart_guard_period(self.guard, reported)
+    }
+
+    /// Returns the least time for which a node that has lost keys is kept from voting.
+    pub(crate) fn min_guard_for_lost_keys(&self) -> Duration {
+        match self.guard {
+            RestartGuard::MaxTtl => MIN_GUARD_FOR_LOST_KEYS,
+            RestartGuard::For(_) | RestartGuard::Off => Duration::ZERO,
+        }
     }
 
     /// Whether the restart guard is off, or shorter than its default.

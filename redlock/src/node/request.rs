@@ -78,7 +78,10 @@ pub enum Request {
         max_ttl: Option<Duration>,
     },
     /// Return the node's marker, after replacing it if the node may have lost keys.
-    CheckMarker,
+    CheckMarker {
+        /// The marker that the client has last seen on this node. Any other one gets the age zero.
+        known: Option<Arc<[u8]>>,
+    },
 }
 
 /// A node's reply to a request.
@@ -111,8 +114,8 @@ pub enum Reply {
     },
     /// The reply to `Inspect`, with one state per key in the order requested.
     Keys(Vec<KeyState>),
-    /// The reply to `Info`, which is `None` if the user may not run `INFO`.
-    Info(Option<Box<NodeInfo>>),
+    /// The reply to `Info`.
+    Info(Box<NodeInfo>),
     /// The reply to `CheckMarker`.
     Marker(Box<Marker>),
 }
@@ -176,9 +179,10 @@ impl Request {
         match self {
             Self::Acquire { .. } | Self::Raise { .. } | Self::Extend { .. } => true,
             Self::Heal { claim, token, .. } => claim.is_shared() || *token != FencingToken::ZERO,
-            Self::Release { .. } | Self::Inspect { .. } | Self::Info { .. } | Self::CheckMarker => {
-                false
-            }
+            Self::Release { .. }
+            | Self::Inspect { .. }
+            | Self::Info { .. }
+            | Self::CheckMarker { .. } => false,
         }
     }
 
@@ -196,7 +200,7 @@ impl Request {
             | Self::Extend { claim, .. }
             | Self::Heal { claim, .. }
             | Self::Release { claim, .. } => Some(claim),
-            Self::Inspect { .. } | Self::Info { .. } | Self::CheckMarker => None,
+            Self::Inspect { .. } | Self::Info { .. } | Self::CheckMarker { .. } => None,
         }
     }
 

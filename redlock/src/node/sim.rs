@@ -235,13 +235,13 @@ impl DirectHandle {
             || self.eligibility.restart_guard_remaining() == Some(Duration::ZERO)
         {
             let info = server.info(max_ttl, self.eligibility.client_clock());
-            self.eligibility.update_from_info(name, Some(&info));
+            self.eligibility.update_from_info(name, &info);
             self.start = Some(server.starts);
         } else if let Some(max_ttl) = max_ttl {
             server.record_max_ttl(max_ttl);
         }
         if self.eligibility.checks_marker() {
-            let marker = server.check_marker(self.eligibility.marker.is_known());
+            let marker = server.check_marker(self.eligibility.marker.value().as_deref());
             self.eligibility.record_marker(Ok(marker));
         }
     }
@@ -264,7 +264,6 @@ impl DirectHandle {
             handle: Some(handle_id),
             clock: self.eligibility.client_clock(),
             time: self.eligibility.time_for_high_water_mark(),
-            has_seen_marker: self.eligibility.marker.is_known(),
         };
         server.apply(caller, request)
     }

@@ -621,7 +621,7 @@ impl Suite {
 
     async fn reports_run_id_and_role(&self) {
         match self.ask(Request::Info { max_ttl: None }).await {
-            Ok(Reply::Info(Some(info))) => {
+            Ok(Reply::Info(info)) => {
                 assert_ne!(
                     info.run_id.as_deref(),
                     Some(""),
@@ -629,7 +629,6 @@ impl Suite {
                 );
                 assert_eq!(info.role, Role::Primary, "a lock node is a primary");
             }
-            Ok(Reply::Info(None)) => {}
             other => panic!("info returns info: {other:?}"),
         }
     }

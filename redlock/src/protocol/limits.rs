@@ -29,8 +29,14 @@ pub(crate) const LONG_TTL_ADVICE: &str = "a lock is renewed while its guard live
     does not need a longer ttl. If you do need one, raise `Builder::max_ttl` to the same value in \
     every client; a restarted node will then grant no locks for that long";
 
-/// Returns how long a node remembers the `max_ttl` that a client has reported. Clients report
-/// theirs again every five seconds.
+/// How often a client reports its `max_ttl` to each node.
+pub(crate) const MAX_TTL_REPORT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The least length of the default restart guard after lost keys. The node may have lost the
+/// clients' `max_ttl` too, and without a broken connection they are in no hurry to report it again.
+pub(crate) const MIN_GUARD_FOR_LOST_KEYS: Duration = MAX_TTL_REPORT_INTERVAL.saturating_add(SECOND);
+
+/// Returns how long a node remembers the `max_ttl` that a client has reported.
 pub(crate) fn reported_max_ttl_lifetime(max_ttl: Duration) -> Duration {
     (2 * max_ttl).max(20 * SECOND)
 }

@@ -16,7 +16,7 @@ use crate::failpoint::planted;
 pub enum RestartGuard {
     /// Wait for the longest lease plus its drift allowance, and one more second because servers
     /// report their uptime in whole seconds. This is the default, and lasts about 11 s with the
-    /// default `max_ttl`.
+    /// default `max_ttl`. After lost keys, it lasts at least 6 s.
     ///
     /// Clients learn each other's `max_ttl` through the nodes, but you should still use the same
     /// value in all of them.
@@ -109,6 +109,12 @@ struct ObservedServer {
 }
 
 impl ObservedServer {
+    /// Whether the latest restart guard started at about the same time as an event `age` ago.
+    fn guard_started_about(&self, age: Duration, now: Moment) -> bool {
+        let guard_age = self.up_for.saturating_add(now.since(self.first_seen_at));
+        guard_age <= age.saturating_add(Duration::from_secs(2))
+    }
+
     fn guard_ends_at(&self) -> Moment {
         self.first_seen_at
             .after(self.length.saturating_sub(self.up_for))
@@ -189,12 +195,24 @@ impl RestartGuardState {
         if until > now && (server.has_ended || until > server.guard_ends_at()) {
             // If a restart guard started at about the same time, keep its reason, which is the more
             // specific one.
-            let is_much_later = until.since(server.guard_ends_at()) > Duration::from_secs(2);
-            if server.has_ended || is_much_later {
+            if server.has_ended || !server.guard_started_about(age, now) {
                 server.reason = reason;
             }
             (server.first_seen_at, server.up_for, server.has_ended) = (now, age, false);
         }
+    }
+
+    /// Records that the node has a new marker of this `age`. The restart guard lasts at least
+    /// `min_length`, unless a start or a promotion explains the marker, because all clients then
+    /// reconnect and report their `max_ttl`.
+    pub(crate) fn record_lost_keys(&mut self, age: Duration, min_length: Duration, now: Moment) {
+        if let Some(server) = &mut self.server
+            && age < min_length
+            && (server.reason == GuardReason::LostKeys || !server.guard_started_about(age, now))
+        {
+            server.length = server.length.max(min_length);
+        }
+        self.record_loss(GuardReason::LostKeys, age, now);
     }
 
     /// Returns what has started the latest restart guard.
@@ -303,6 +321,22 @@ mod tests {
         assert_eq!(quarantine.reason(), Some(GuardReason::Promotion));
         quarantine.record_loss(GuardReason::Promotion, second(9), now);
         assert_eq!(quarantine.remaining(now), Some(second(7)));
+    }
+
+    #[test]
+    fn lost_keys_get_their_minimum_guard_unless_the_start_explains_the_marker() {
+        let now = Clock::System.now();
+        for (uptime, age, expected) in [
+            (3600, 0, Some(6)),
+            (9, 4, Some(2)),
+            (1, 0, Some(2)),
+            (4, 4, None),
+        ] {
+            let mut guard = RestartGuardState::default();
+            guard.observe(up("a", uptime), false, second(2), now);
+            guard.record_lost_keys(second(age), second(6), now);
+            assert_eq!(guard.remaining(now), expected.map(second), "up {uptime} s");
+        }
     }
 
     #[test]

@@ -58,13 +58,15 @@ enum Accident {
         resets_statistics: bool,
     },
     RestartWithoutInfo,
+    /// A server that `preflight` has checked takes over the address. The holder reconnects first.
+    Replacement,
     Failover,
     /// The new primary rejects writes at first, because it has no replica yet.
     FailoverWithMinReplicas,
     FailoverAndBack,
 }
 
-const ACCIDENTS: [Accident; 13] = [
+const ACCIDENTS: [Accident; 14] = [
     Accident::Command("FLUSHDB", 1),
     Accident::Command("FLUSHALL", 1),
     Accident::Command("SWAPDB 0 1", 1),
@@ -79,6 +81,7 @@ const ACCIDENTS: [Accident; 13] = [
         resets_statistics: true,
     },
     Accident::RestartWithoutInfo,
+    Accident::Replacement,
     Accident::Failover,
     Accident::FailoverWithMinReplicas,
     Accident::FailoverAndBack,
@@ -144,6 +147,10 @@ impl Accident {
                 let accident = async { server.restart(Restart::Empty).await.unwrap() };
                 rival.overlaps(&url, accident).await
             }
+            Self::Replacement => {
+                let [old, new] = RedisServer::fleet(2).await.unwrap().try_into().unwrap();
+                replacement_gives_second_holder(&old, &new, rival).await
+            }
             Self::Failover | Self::FailoverWithMinReplicas | Self::FailoverAndBack => {
                 self.failover_gives_second_holder(rival).await
             }
@@ -192,6 +199,27 @@ impl Accident {
         let url = format!("redis://{}", address.addr());
         tokio::join!(rival.overlaps(&url, accident), allow_writes).0
     }
+}
+
+/// Lets `new` take over the address of `old`, after `preflight` has given it a marker.
+pub(crate) async fn replacement_gives_second_holder(
+    old: &RedisServer,
+    new: &RedisServer,
+    rival: Rival,
+) -> bool {
+    let observer = Redlock::builder().nodes([new.url()]).observer();
+    let observer = observer.node_timeout(NODE_TIMEOUT).build().unwrap();
+    let _ = observer.preflight().await;
+    let address = Proxy::start(old.addr()).await;
+    let accident = async {
+        // The replacement must be older than a restart guard, whatever the clocks' difference.
+        sleep(2 * SECOND).await;
+        address.lead_to(new.addr());
+        old.kill().await.unwrap();
+        eventually(async || !new.keys("redlock:max_ttl").await.is_empty()).await;
+    };
+    let url = format!("redis://{}", address.addr());
+    rival.overlaps(&url, accident).await
 }
 
 pub(crate) async fn set_policy(server: &RedisServer, policy: &str) {

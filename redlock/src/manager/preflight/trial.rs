@@ -29,7 +29,7 @@ const SHARD_PROBE_KEY_COUNT: usize = 16;
 const CLUSTER_SAMPLE_KEY_COUNT: usize = 64;
 
 /// A node's response to `INFO`.
-pub(super) type InfoResult = Result<Option<NodeInfo>, NodeFailure>;
+pub(super) type InfoResult = Result<NodeInfo, NodeFailure>;
 
 /// The result of the trial on one node.
 #[derive(Clone, Debug)]
@@ -89,7 +89,7 @@ impl TrialLock<'_> {
     /// names, so that the result does not depend on which slot a random name falls into.
     async fn fail_single_shard_nodes(&mut self, reports: &[InfoResult]) {
         let may_be_shard =
-            |report: &InfoResult| matches!(report, Ok(None | Some(NodeInfo { cluster: true, .. })));
+            |report: &InfoResult| matches!(report, Ok(info) if info.is_withheld || info.cluster);
         let mut suspects: Vec<_> = reports.iter().map(may_be_shard).collect();
         for number in 0..SHARD_PROBE_KEY_COUNT {
             let keys = Arc::from([format!("{}:{number}", trial_key_prefix(self.shared))]);
@@ -148,12 +148,8 @@ impl TrialLock<'_> {
     async fn fail_duplicate_nodes(&mut self, reports: &[InfoResult]) {
         let works = |node: &usize| matches!(self.outcomes[*node], TrialResult::Locked);
         let suspects: Vec<_> = (0..reports.len()).filter(works).collect();
-        let lacks_run_id = |node: &usize| {
-            matches!(
-                reports[*node],
-                Ok(None | Some(NodeInfo { run_id: None, .. }))
-            )
-        };
+        let lacks_run_id =
+            |node: &usize| matches!(reports[*node], Ok(NodeInfo { run_id: None, .. }));
         if suspects.len() > 1 && suspects.iter().any(lacks_run_id) {
             for (node, failure) in
                 find_duplicate_nodes(self.shared, self.claim.keys(), TRIAL_KEY_TTL, &suspects).await

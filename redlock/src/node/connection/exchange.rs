@@ -23,9 +23,10 @@ use crate::error::{Cause, NodeError};
 use crate::metrics;
 use crate::node::primary::Primary;
 use crate::node::{LongCountersReason, Request};
+use crate::protocol::limits::MAX_TTL_REPORT_INTERVAL;
 
 /// How often `INFO` is sent.
-const INFO_INTERVAL: Duration = Duration::from_secs(5);
+const INFO_INTERVAL: Duration = MAX_TTL_REPORT_INTERVAL;
 /// The shortest time between two periodic `INFO` requests. They are sent sooner at the end of the
 /// restart guard and after a failed check of the marker, because the node cannot vote until then.
 const MIN_INFO_INTERVAL: Duration = Duration::from_millis(250);
@@ -175,7 +176,10 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         if now >= self.next_info {
             let known = self.state.known.lock();
             let max_ttl = known.eligibility.max_ttl();
-            let checks_marker = known.eligibility.checks_marker();
+            let check = known.eligibility.checks_marker().then(|| {
+                let known = known.eligibility.marker.value();
+                Request::CheckMarker { known }
+            });
             let has_lost_floor = self.floor_rechecked_at.is_some()
                 && self.session.without_floor() == Some(LongCountersReason::Forbidden);
             if known.eligibility.missing_permission.is_some() || has_lost_floor {
@@ -186,7 +190,6 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             }
             drop(known);
             // Check the marker first, so that `INFO` cannot end a restart guard that must go on.
-            let check = checks_marker.then_some(Request::CheckMarker);
             for request in check.into_iter().chain([Request::Info { max_ttl }]) {
                 let pending = PendingRequest::without_caller(request, &self.state.backlog);
                 self.send_call(vec![pending]);
@@ -255,7 +258,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             match pending.request {
                 // Send these in calls of their own. `INFO` is no operation of the lock script, and
                 // a stale marker must not stop its own check.
-                Request::Info { .. } | Request::CheckMarker => self.send_call(vec![pending]),
+                Request::Info { .. } | Request::CheckMarker { .. } => self.send_call(vec![pending]),
                 _ => requests.extend(self.filter_sendable(pending)),
             }
             next = if keys < max_keys && !needs_own_call {
@@ -435,7 +438,12 @@ fn time_until_next_info(state: &SharedState) -> Duration {
     let eligibility = &state.known.lock().eligibility;
     // Do not hurry on a replica, where each check ends the connection.
     let is_passing = |error: &NodeError| !error.is_lasting() && *error.cause() != Cause::Replica;
-    if eligibility.marker.failure().is_some_and(is_passing) {
+    // On a full cache, the memory for this connection and its script can cause another eviction.
+    // Notice that one soon, because it starts the restart guard over.
+    let may_evict_again = eligibility
+        .marker
+        .may_have_evicted_within(MIN_INFO_INTERVAL);
+    if may_evict_again || eligibility.marker.failure().is_some_and(is_passing) {
         return MIN_INFO_INTERVAL;
     }
     let remaining = eligibility.restart_guard_remaining();

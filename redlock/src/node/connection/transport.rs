@@ -32,12 +32,13 @@ pub(crate) struct Transport<S> {
 }
 
 /// What a handshake tells the server, and what it asks.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct HandshakeOptions {
     /// The client's longest lease, which the server records.
     pub(crate) max_ttl: Option<Duration>,
     pub(crate) checks_marker: bool,
-    pub(crate) has_seen_marker: bool,
+    /// The marker that the client has last seen on this node.
+    pub(crate) known_marker: Option<Arc<[u8]>>,
 }
 
 /// What a call carries besides its requests.
@@ -52,8 +53,7 @@ pub(crate) struct CallOptions {
 /// A connection that is ready for requests.
 pub(super) struct ReadyConnection<S> {
     pub(super) session: S,
-    /// `None` if the user may not run `INFO`.
-    pub(super) info: Option<NodeInfo>,
+    pub(super) info: NodeInfo,
     /// How long the server took to respond to the first commands.
     pub(super) response_time: Duration,
 }
@@ -83,11 +83,11 @@ pub(crate) trait Session: Send {
     type RawResponse: Send;
 
     /// Loads the script, reports the client's `max_ttl`, checks the marker, and returns the
-    /// server's `INFO`. Returns `None` if the user may not run `INFO`.
+    /// server's `INFO`.
     fn handshake(
         &mut self,
         options: HandshakeOptions,
-    ) -> impl Future<Output = Result<Option<NodeInfo>, NodeError>> + Send;
+    ) -> impl Future<Output = Result<NodeInfo, NodeError>> + Send;
 
     /// Returns the error for new locks, if the last [`handshake`](Self::handshake) has found that
     /// the user lacks a command.

@@ -119,10 +119,10 @@ impl<S: Session + 'static> Worker<S> {
             let mut known = self.state.known.lock();
             known
                 .eligibility
-                .record_sentinel_primary(&self.state.name, primary, info.as_ref());
+                .record_sentinel_primary(&self.state.name, primary, &info);
         }
         self.inbox.retry_unanswered_releases(&self.state.backlog);
-        self.state.record_handshake(&session, info.as_ref());
+        self.state.record_handshake(&session, &info);
         Ok(session)
     }
 

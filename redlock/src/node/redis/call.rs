@@ -119,13 +119,14 @@ pub(super) fn encode_script_call(
 ///
 /// It also names a key in another slot. A server with hash slots therefore rejects the check, just
 /// as it would reject a lock that carries the marker.
-pub(super) fn check_marker_command(key: &str, has_seen_marker: bool) -> Cmd {
+pub(super) fn check_marker_command(key: &str, known: Option<&[u8]>) -> Cmd {
     let mut command = start_evalsha_command(1, 2);
     command.arg(key).arg(PROBE_KEY);
     command.write_arg(&[CODE_NEW_PARAMS]);
     command.write_arg_fmt(FloorMode::Ignored);
     command.write_arg_fmt(RequestParams::new("marker"));
-    command.arg(rand::random::<u64>()).arg(has_seen_marker);
+    command.arg(rand::random::<u64>());
+    command.write_arg(known.unwrap_or_default());
     command
 }
 
@@ -201,7 +202,7 @@ fn token_of(request: &Request) -> Option<FencingToken> {
         Request::Release { .. }
         | Request::Inspect { .. }
         | Request::Info { .. }
-        | Request::CheckMarker => None,
+        | Request::CheckMarker { .. } => None,
     }
 }
 
@@ -262,7 +263,7 @@ impl RequestParams {
             Request::Raise { .. }
             | Request::Inspect { .. }
             | Request::Info { .. }
-            | Request::CheckMarker => {}
+            | Request::CheckMarker { .. } => {}
         }
         params
     }
@@ -298,6 +299,6 @@ fn operation_name(request: &Request) -> &'static str {
         Request::Release { keep, .. } if keep.is_zero() => "release",
         Request::Release { .. } => "shorten",
         // The last two only complete the match, because they have commands of their own.
-        Request::Inspect { .. } | Request::Info { .. } | Request::CheckMarker => "inspect",
+        Request::Inspect { .. } | Request::Info { .. } | Request::CheckMarker { .. } => "inspect",
     }
 }

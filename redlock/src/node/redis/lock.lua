@@ -570,8 +570,9 @@ local function rare_operations()
   end
 
   -- Replaces the marker if it is stale. Returns its value, its age, and the line of INFO with the
-  -- eviction policy, which is false if INFO is not permitted.
-  local function check_marker(first, _, _, nonce, has_seen_marker)
+  -- eviction policy, which is false if the script can read no fact. `known` is the marker that the
+  -- client has last seen on this node, or empty.
+  local function check_marker(first, _, _, nonce, known)
     local key = KEYS[first]
     local marker, left = holder(key), call('PTTL', key)
     local age = MARKER_TTL - left
@@ -583,7 +584,7 @@ local function rare_operations()
       local stale, swaps = marker, info_line('commandstats', 'cmdstat_swapdb')
       -- A server that has never run SET has never granted a lock. Backdate its marker, so that its
       -- first lock need not wait.
-      age = has_seen_marker == '0' and math.max(math.min(uptime_if_never_ran('set'), age), 0) or 0
+      age = known == '' and math.max(math.min(uptime_if_never_ran('set'), age), 0) or 0
       marker = table.concat({ nonce, run or '', promotion or '', evictions or '', '' }, ' ')
       -- Start with DEL, so that a full node accepts the SET that follows.
       call('DEL', key)
@@ -593,8 +594,14 @@ local function rare_operations()
       if swaps and stale ~= swaps then
         void_swapped_markers(key, marker, swaps)
       end
+    elseif known ~= '' and known ~= marker then
+      -- The marker may be old because another server has taken over the address. Only this client
+      -- can tell, so reset the age for the clients that start later.
+      age = 0
+      call('PEXPIRE', key, string.format('%.0f', MARKER_TTL))
     end
-    return { marker, age, evictions and (info_line('memory', 'maxmemory_policy') or '') or false }
+    local has_facts = run or promotion or evictions
+    return { marker, age, has_facts and (info_line('memory', 'maxmemory_policy') or '') or false }
   end
 
   return {

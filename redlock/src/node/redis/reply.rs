@@ -8,7 +8,7 @@ use super::errors::classify_operation_error;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::PendingRequest;
 use crate::node::marker::EvictionPolicy;
-use crate::node::{KeyState, Marker, NodeInfo, Reply, Request, Response, Role};
+use crate::node::{Fact, KeyState, Marker, NodeInfo, Reply, Request, Response, Role};
 use crate::protocol::fencing::FencingToken;
 
 /// The reply that the script omits from its response. It means that the request succeeded exactly
@@ -82,10 +82,8 @@ fn decode_reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
             Ok(Reply::Done)
         }
         (Request::Inspect { .. }, Value::Array(values)) => decode_key_states(values),
-        (Request::CheckMarker, value) => Ok(Reply::Marker(Box::new(decode_marker(value)?))),
-        (Request::Info { .. }, value) => Ok(Reply::Info(
-            decode_info_unless_forbidden(value)?.map(Box::new),
-        )),
+        (Request::CheckMarker { .. }, value) => Ok(Reply::Marker(Box::new(decode_marker(value)?))),
+        (Request::Info { .. }, value) => Ok(Reply::Info(Box::new(decode_info(value)?))),
         (_, value) => Err(unexpected_response(value)),
     }
 }
@@ -162,15 +160,21 @@ fn unexpected_response(value: &Value) -> NodeError {
     )
 }
 
-/// Decodes `INFO` and the longest `max_ttl` of other clients. `None` if the user may not run
-/// `INFO`.
-pub(super) fn decode_info_unless_forbidden(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
+/// Decodes `INFO`, which is nil if the user may not run it, and the longest `max_ttl` of other
+/// clients.
+pub(super) fn decode_info(value: &Value) -> Result<NodeInfo, NodeError> {
     let (info, max_ttl) = match value {
-        Value::Nil => return Ok(None),
         Value::Array(parts) if parts.len() == 2 => (&parts[0], &parts[1]),
         other => return Err(unexpected_response(other)),
     };
+    let max_ttl = decode_reported_max_ttl(max_ttl);
     let text = match info {
+        Value::Nil => {
+            return Ok(NodeInfo {
+                max_ttl,
+                ..NodeInfo::withheld()
+            });
+        }
         Value::BulkString(text) => String::from_utf8_lossy(text).into_owned(),
         Value::VerbatimString { text, .. } => text.clone(),
         other => return Err(unexpected_response(other)),
@@ -184,7 +188,8 @@ pub(super) fn decode_info_unless_forbidden(value: &Value) -> Result<Option<NodeI
     };
     let is_replica = field("role").is_some_and(|role| ["slave", "replica"].contains(&role));
     let unix_micros = field("server_time_usec").and_then(|micros| micros.parse().ok());
-    Ok(Some(NodeInfo {
+    let is_missing = |fact: &Fact| field(fact.name).is_none();
+    Ok(NodeInfo {
         run_id: field("run_id").map(str::to_owned),
         version: field("valkey_version")
             .or_else(|| field("redis_version"))
@@ -203,9 +208,11 @@ pub(super) fn decode_info_unless_forbidden(value: &Value) -> Result<Option<NodeI
             .and_then(|bytes| bytes.parse().ok())
             .filter(|bytes| *bytes > 0),
         clock_ahead_ms: unix_micros.map(millis_ahead_of_local_clock),
-        max_ttl: decode_reported_max_ttl(max_ttl),
+        max_ttl,
         unix_micros,
-    }))
+        missing_facts: Fact::ALL.into_iter().filter(is_missing).collect(),
+        is_withheld: false,
+    })
 }
 
 /// Decodes the longest `max_ttl` that any client has reported. `None` if the user may not use its
@@ -233,11 +240,10 @@ mod tests {
 
     fn read(text: &str) -> NodeInfo {
         let text = Value::BulkString(text.as_bytes().to_vec());
-        decode_info_unless_forbidden(&Value::Array(vec![
+        decode_info(&Value::Array(vec![
             text,
             Value::Array([1, 1, 60_000].map(Value::Int).to_vec()),
         ]))
-        .unwrap()
         .unwrap()
     }
 
@@ -275,6 +281,7 @@ mod tests {
             info,
             NodeInfo {
                 max_ttl: info.max_ttl,
+                missing_facts: Fact::ALL.into(),
                 ..NodeInfo::default()
             }
         );
@@ -308,8 +315,11 @@ mod tests {
     }
 
     #[test]
-    fn a_denied_info_reply_parses_as_none_and_a_malformed_one_as_an_error() {
-        assert_eq!(decode_info_unless_forbidden(&Value::Nil).unwrap(), None);
-        assert!(decode_info_unless_forbidden(&Value::Int(1)).is_err());
+    fn a_denied_info_reply_keeps_the_max_ttl_and_a_malformed_one_is_an_error() {
+        let max_ttl = Value::Array([1, 1, 60_000].map(Value::Int).to_vec());
+        let info = decode_info(&Value::Array(vec![Value::Nil, max_ttl])).unwrap();
+        assert!(info.is_withheld);
+        assert_eq!(info.max_ttl, Some(Duration::from_secs(60)));
+        assert!(decode_info(&Value::Int(1)).is_err());
     }
 }

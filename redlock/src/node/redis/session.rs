@@ -240,26 +240,23 @@ fn command_sender(
 impl Session for RedisSession {
     type RawResponse = Value;
 
-    async fn handshake(
-        &mut self,
-        options: HandshakeOptions,
-    ) -> Result<Option<NodeInfo>, NodeError> {
+    async fn handshake(&mut self, options: HandshakeOptions) -> Result<NodeInfo, NodeError> {
         if self.is_cluster_routed {
             // On a cluster, only check the permissions. `SCRIPT LOAD` would need every shard to be
             // healthy, so each shard gets the script with its first call instead.
             self.missing_permission = permissions::probe_required_commands(&self.send).await;
-            return Ok(None);
+            return Ok(NodeInfo::withheld());
         }
         let (loaded, info) = match self.dialect {
             Dialect::KeysOnly => {
-                self.send_handshake(script::eval_load_command(), options)
+                self.send_handshake(script::eval_load_command(), &options)
                     .await
             }
             Dialect::Resp3 | Dialect::Resp2 => {
-                match self.send_handshake(script::load_command(), options).await {
+                match self.send_handshake(script::load_command(), &options).await {
                     (loaded, info) if is_lasting_rejection(&loaded) => {
                         let (evaluated, later_info) = self
-                            .send_handshake(script::eval_load_command(), options)
+                            .send_handshake(script::eval_load_command(), &options)
                             .await;
                         if is_lasting_rejection(&evaluated) {
                             (loaded, info)
@@ -277,10 +274,10 @@ impl Session for RedisSession {
         if let Some(address) = &self.address {
             wrong_server::reject_sentinel(&info, address)?;
         }
-        let info = reply::decode_info_unless_forbidden(&info)?;
+        let info = reply::decode_info(&info)?;
         match (loaded.map_err(to_node_error), &self.address) {
             (Ok(_), _) => Ok(info),
-            (Err(error), Some(address)) if info.is_none() => {
+            (Err(error), Some(address)) if info.is_withheld => {
                 Err(wrong_server::with_sentinel_advice(error, address))
             }
             (Err(error), _) => Err(error),
@@ -328,7 +325,7 @@ impl Session for RedisSession {
         };
         match requests.first().map(|pending| &pending.request) {
             Some(Request::Info { max_ttl }) => self.send_info_and_report_max_ttl(*max_ttl),
-            Some(Request::CheckMarker) => self.send_marker_check(marker.is_some()),
+            Some(Request::CheckMarker { known }) => self.send_marker_check(known.as_deref()),
             _ => {
                 let marker = marker.map(|marker| (self.marker_key.as_str(), marker));
                 (self.send)(call::encode_script_call(requests, floor, notices, marker))
@@ -434,12 +431,12 @@ impl RedisSession {
     async fn send_handshake(
         &mut self,
         load: Cmd,
-        options: HandshakeOptions,
+        options: &HandshakeOptions,
     ) -> (CallResult, CallResult) {
         let loading = (self.send)(load);
         let marker_check = options
             .checks_marker
-            .then(|| self.send_marker_check(options.has_seen_marker));
+            .then(|| self.send_marker_check(options.known_marker.as_deref()));
         let asking = self.send_info_and_report_max_ttl(options.max_ttl);
         // NOTE: check the marker before the report of `max_ttl`, whose `SET` makes the server a
         // used one.
@@ -458,11 +455,8 @@ impl RedisSession {
         (loaded, info)
     }
 
-    fn send_marker_check(&self, has_seen_marker: bool) -> Call<Value> {
-        (self.send)(call::check_marker_command(
-            &self.marker_key,
-            has_seen_marker,
-        ))
+    fn send_marker_check(&self, known: Option<&[u8]>) -> Call<Value> {
+        (self.send)(call::check_marker_command(&self.marker_key, known))
     }
 
     /// Checks whether the user may subscribe and publish, using a channel that belongs to no lock.
@@ -483,11 +477,11 @@ impl RedisSession {
         })
     }
 
-    /// Sends `INFO`, and reports this client's longest lease to the server. The response is nil if
-    /// the user may not run `INFO`, and on a cluster, where any of the servers could respond.
+    /// Sends `INFO`, and reports this client's longest lease to the server. The response is a pair.
+    /// Each part is nil if the user may not ask, and on a cluster, where any server could respond.
     fn send_info_and_report_max_ttl(&self, max_ttl: Option<Duration>) -> Call<Value> {
         if self.is_cluster_routed() {
-            return Box::pin(std::future::ready(Ok(Value::Nil)));
+            return Box::pin(std::future::ready(Ok(Value::Array(vec![Value::Nil; 2]))));
         }
         let asking: Call<Value> = match self.dialect {
             Dialect::KeysOnly => Box::pin(std::future::ready(Ok(Value::Nil))),
@@ -502,11 +496,12 @@ impl RedisSession {
                 Some(Err(CallError::Rejected(error))) if error.is_lasting() => Value::Nil,
                 reported => reported.and_then(Result::ok).unwrap_or(Value::Int(0)),
             };
-            match info {
-                Err(CallError::Rejected(error)) if error.is_lasting() => Ok(Value::Nil),
-                Ok(Value::Nil) => Ok(Value::Nil),
-                info => Ok(Value::Array(vec![info?, reported])),
-            }
+            let info = if is_lasting_rejection(&info) {
+                Value::Nil
+            } else {
+                info?
+            };
+            Ok(Value::Array(vec![info, reported]))
         })
     }
 }

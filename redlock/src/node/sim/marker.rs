@@ -56,10 +56,13 @@ impl SimMarker {
         &mut self,
         now: Duration,
         uptime: Duration,
-        has_seen_marker: bool,
+        known: Option<&[u8]>,
     ) -> Marker {
         let mut age = uptime;
-        if let Some(stored) = &self.stored {
+        if let Some(stored) = &mut self.stored {
+            if known.is_some_and(|known| *known != *stored.marker.value) {
+                (stored.marker.age, stored.written_at) = (Duration::ZERO, now);
+            }
             let stored_age = stored.marker.age.saturating_add(now - stored.written_at);
             if stored.starts == self.starts && stored.evictions == self.evictions {
                 return Marker {
@@ -69,7 +72,7 @@ impl SimMarker {
             }
             age = age.min(stored_age);
         }
-        if has_seen_marker || self.is_used {
+        if known.is_some() || self.is_used {
             age = Duration::ZERO;
         }
         self.note_use();

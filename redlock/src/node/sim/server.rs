@@ -73,7 +73,6 @@ pub(super) struct Caller {
     pub(super) clock: Clock,
     /// The client's time of day, if the request raises the high-water mark.
     pub(super) time: Option<u64>,
-    pub(super) has_seen_marker: bool,
 }
 
 /// Something that is notified when a node stops.
@@ -176,10 +175,10 @@ impl Server {
         }
     }
 
-    pub(super) fn check_marker(&mut self, has_seen_marker: bool) -> Marker {
+    pub(super) fn check_marker(&mut self, known: Option<&[u8]>) -> Marker {
         let uptime = Duration::from_secs(u64::try_from(self.uptime()).unwrap_or_default());
         let now = self.now();
-        self.marker.check(now, uptime, has_seen_marker)
+        self.marker.check(now, uptime, known)
     }
 
     pub(super) fn now(&mut self) -> Duration {
@@ -323,11 +322,9 @@ impl Server {
             Request::Inspect { keys } => {
                 Reply::Keys(keys.iter().map(|key| self.inspect(key, now)).collect())
             }
-            Request::Info { max_ttl } => {
-                Reply::Info(Some(Box::new(self.info(*max_ttl, caller.clock))))
-            }
-            Request::CheckMarker => {
-                Reply::Marker(Box::new(self.check_marker(caller.has_seen_marker)))
+            Request::Info { max_ttl } => Reply::Info(Box::new(self.info(*max_ttl, caller.clock))),
+            Request::CheckMarker { known } => {
+                Reply::Marker(Box::new(self.check_marker(known.as_deref())))
             }
         })
     }

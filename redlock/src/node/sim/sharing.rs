@@ -42,7 +42,9 @@ impl<'a> ReaderRequest<'a> {
             Request::Release { keep, notify, .. } => {
                 (Operation::Leave { notify }, FencingToken::ZERO, keep)
             }
-            Request::Inspect { .. } | Request::Info { .. } | Request::CheckMarker => return None,
+            Request::Inspect { .. } | Request::Info { .. } | Request::CheckMarker { .. } => {
+                return None;
+            }
         };
         Some(Self {
             claim,

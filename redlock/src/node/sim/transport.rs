@@ -185,17 +185,14 @@ impl SimTransport {
 impl Session for SimSession {
     type RawResponse = Vec<Response>;
 
-    async fn handshake(
-        &mut self,
-        options: HandshakeOptions,
-    ) -> Result<Option<NodeInfo>, NodeError> {
+    async fn handshake(&mut self, options: HandshakeOptions) -> Result<NodeInfo, NodeError> {
         let transport = &self.connection.transport;
         let clock = transport.client_clock();
         let mut server = transport.server.lock();
         self.checked_marker = options
             .checks_marker
-            .then(|| server.check_marker(options.has_seen_marker));
-        Ok(Some(server.info(options.max_ttl, clock)))
+            .then(|| server.check_marker(options.known_marker.as_deref()));
+        Ok(server.info(options.max_ttl, clock))
     }
 
     fn checked_marker(&self) -> Option<Result<Marker, NodeError>> {
@@ -220,7 +217,6 @@ impl Session for SimSession {
             handle: None,
             clock: self.connection.transport.client_clock(),
             time: options.time,
-            has_seen_marker: options.marker.is_some(),
         };
         let (id, arrives) = self.connection.send_call(
             caller,

@@ -1,16 +1,16 @@
 //! `run` on a node that has lost keys, or keeps losing them.
 
 use std::process::Output;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use testkit::{RedisServer, Restart, eventually};
+use testkit::{RedisServer, Reply, Restart, eventually};
 
 use crate::support::accidents::set_policy;
 use crate::support::cli::{assert_status, output, script, stderr};
 use crate::support::{SECOND, command};
 
-/// Runs a job that exits with 3, under a restart guard of about two seconds.
+/// Runs a job that exits with 3, under the shortest default restart guard.
 async fn run(server: &RedisServer, options: &str, switch: &str) -> Output {
     let options = format!("--ttl 1s --max-ttl 1s --restart-guard max-ttl {options}");
     let options = Vec::from_iter(options.split_whitespace());
@@ -50,7 +50,7 @@ async fn a_lone_job_waits_once_for_a_node_that_lost_keys_however_short_its_wait(
             let started = Instant::now();
             let ran = run(&server, options, "").await;
             assert_status(&ran, 3);
-            assert!(started.elapsed() >= 2 * SECOND, "{ran:?}");
+            assert!(started.elapsed() >= 6 * SECOND, "{ran:?}");
             assert!(stderr(&ran).contains("may have lost keys"), "{ran:?}");
         }
         let ran = run(&server, options, "false").await;
@@ -58,6 +58,24 @@ async fn a_lone_job_waits_once_for_a_node_that_lost_keys_however_short_its_wait(
         assert_eq!(stderr(&ran), "");
     });
     join_all(cases).await;
+}
+
+#[tokio::test]
+async fn a_lone_job_runs_although_the_node_evicts_again_as_it_connects_and_while_it_waits() {
+    let server = aged_server().await;
+    server.evict().await.unwrap();
+    let marker = async || command(&server, &["GET", "redlock:fence:marker:0"]).await;
+    let evictions = async {
+        eventually(async || marker().await != Reply::Nil).await;
+        for pause in [Duration::ZERO, 3 * SECOND] {
+            tokio::time::sleep(pause).await;
+            let before = marker().await;
+            server.evict().await.unwrap();
+            eventually(async || marker().await != before).await;
+        }
+    };
+    let (ran, ()) = tokio::join!(run(&server, "--wait 0", ""), evictions);
+    assert_status(&ran, 3);
 }
 
 /// Another client's lock, which no eviction under `volatile-ttl` reaches.

@@ -6,7 +6,7 @@ use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::accidents::{assert_no_accident_gives_a_second_holder, set_policy};
 use crate::support::full_node::fill;
-use crate::support::managed::sharded_database;
+use crate::support::managed::{rewriting_proxy, sharded_database};
 use crate::support::users::{rules_of_the_guide, user};
 use crate::support::{LONG_TTL, NODE_TIMEOUT, SECOND, command, is_redis_6, lock_keys, warm_up};
 
@@ -167,6 +167,41 @@ async fn users_with_and_without_info_settle_on_one_marker() {
         warnings.contains("INFO is not permitted in scripts") && warnings.contains("snapshot"),
         "{warnings}"
     );
+}
+
+#[tokio::test]
+async fn after_a_flush_a_rival_with_a_shorter_max_ttl_waits_for_the_holders_lease() {
+    let cases = ["+info", "-info"].map(async |info| {
+        let server = aged_server().await;
+        let url = user(&server, &["~*", "&*", "+@all", info]).await;
+        let holder = builder(&server.url()).ttl(12 * SECOND).max_ttl(12 * SECOND);
+        let holder = holder.restart_guard(RestartGuard::Off).build().unwrap();
+        // The holder has just reported its `max_ttl`, and does so again only after 5 s.
+        let held = holder.lock("job").renew(false).await.unwrap();
+        command(&server, &["FLUSHALL"]).await;
+        let _second = client(&url).lock("job").await.unwrap();
+        assert!(!held.is_valid(), "two holders with {info}");
+    });
+    join_all(cases).await;
+}
+
+#[tokio::test]
+async fn preflight_names_each_fact_that_a_servers_info_lacks() {
+    const CASES: [(&str, &str); 2] = [
+        ("master_replid2", "master_replid9"),
+        ("evicted_keys", "evicted_kids"),
+    ];
+    let server = aged_server().await;
+    for change in CASES.chunks(1) {
+        let proxy = rewriting_proxy(&server, change).await;
+        let observer = builder(&format!("redis://{}", proxy.addr())).observer();
+        let preflight = observer.build().unwrap().preflight().await;
+        let [warning] = &preflight.warnings[..] else {
+            panic!("{preflight}")
+        };
+        let words = format!("INFO has no {}", change[0].0);
+        assert!(warning.contains(&words), "{warning}");
+    }
 }
 
 /// A marker's ttl grows if the node's clock is set back.

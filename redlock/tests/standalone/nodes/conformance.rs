@@ -42,7 +42,7 @@ impl Own {
             Request::Acquire { proposal, .. } => Reply::Granted { token: *proposal },
             Request::Release { .. } => Reply::Released { listeners: 0 },
             Request::Inspect { keys } => Reply::Keys(keys.iter().map(|_| KeyState::Free).collect()),
-            Request::Info { .. } => Reply::Info(Some(Box::new(info))),
+            Request::Info { .. } => Reply::Info(Box::new(info)),
             _ => Reply::Done,
         })
     }

@@ -2,7 +2,12 @@
 
 use std::time::Duration;
 
+use redlock::internals::CONNECT_GRACE_PERIOD;
 use redlock::{Cause, NodeFailure, Redlock};
+
+/// How many restart guards a run sits out. On a full cache, the run's own requests can cause
+/// evictions, each of which starts the guard over.
+const MAX_GUARDS: u32 = 3;
 
 /// Whether one of the `failures` of an attempt is a restart guard.
 pub(crate) fn has_restart_guard(failures: &[NodeFailure]) -> bool {
@@ -21,6 +26,9 @@ pub(crate) fn wait_for_lost_keys(
         return None;
     }
     let left = redlock.votes_after(failures).quorum_in()?;
-    let length = redlock.restart_guard_length()?;
-    (waited + left <= 2 * length).then_some(left)
+    let length = redlock.guard_for_lost_keys()?;
+    let limit = length
+        .saturating_mul(MAX_GUARDS)
+        .saturating_add(CONNECT_GRACE_PERIOD);
+    (waited.saturating_add(left) <= limit).then_some(left)
 }

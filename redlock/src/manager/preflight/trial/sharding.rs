@@ -29,8 +29,8 @@ impl TrialLock<'_> {
     pub(super) async fn fail_sharding_proxies(&mut self, reports: &[InfoResult]) {
         let nodes = &self.shared.nodes;
         let probe = async |node: usize| {
-            let info = reports[node].as_ref().ok()?.as_ref();
-            let may_be_proxy = info.is_none_or(|info| info.run_id.is_none() || info.cluster);
+            let info = reports[node].as_ref().ok()?;
+            let may_be_proxy = info.run_id.is_none() || info.cluster;
             let is_suspect = match &self.outcomes[node] {
                 TrialResult::Locked | TrialResult::LockedWithoutNotice => true,
                 // A proxy seems slow while the client keeps reloading the script, and not ready if

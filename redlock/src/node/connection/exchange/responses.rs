@@ -145,7 +145,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
     /// Handles the failure of one request. The connection only ends if the server is a replica,
     /// because a new connection may lead to the new primary.
     fn handle_error(&mut self, pending: PendingRequest, error: NodeError) -> Result<(), NodeError> {
-        if matches!(pending.request, Request::CheckMarker) {
+        if matches!(pending.request, Request::CheckMarker { .. }) {
             self.record_marker(Err(error.clone()));
         }
         let release = pending
@@ -200,13 +200,13 @@ impl<S: Session + 'static> Exchange<'_, S> {
             }
             Reply::Marker(marker) => self.record_marker(Ok(Marker::clone(marker))),
             Reply::Info(info) => {
-                self.state.record_info(info.as_deref());
+                self.state.record_info(info);
                 // End the connection if the server is a replica, because after a failover a new
                 // connection may lead to the new primary. Do so only if the worker itself has asked
                 // for `INFO` and no other call is in flight, because closing the connection would
                 // fail the requests of callers.
                 let is_idle = self.in_flight.is_empty() && !pending.has_caller();
-                if is_idle && info.as_ref().is_some_and(|info| info.role == Role::Replica) {
+                if is_idle && info.role == Role::Replica {
                     result = Err(NodeError::new(Cause::Replica, "the server is a replica"));
                 }
             }

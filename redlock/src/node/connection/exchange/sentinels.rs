@@ -56,7 +56,7 @@ fn needs_primary_confirmation(pending: &PendingRequest) -> bool {
         Request::Release { .. }
             | Request::Inspect { .. }
             | Request::Info { .. }
-            | Request::CheckMarker
+            | Request::CheckMarker { .. }
     )
 }
 

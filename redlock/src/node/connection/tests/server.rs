@@ -146,7 +146,7 @@ impl Server {
 
     fn apply(&mut self, request: &Request) -> Reply {
         let Some(claim) = request.claim() else {
-            return Reply::Info(None);
+            return Reply::Info(Box::new(NodeInfo::withheld()));
         };
         let (key, value) = (&claim.keys()[0], claim.value());
         let holder = self.keys.get(key).cloned();
@@ -290,7 +290,7 @@ async fn or_never(outcome: Option<Outcome>) -> Outcome {
 impl Session for Link {
     type RawResponse = Vec<Response>;
 
-    async fn handshake(&mut self, _: HandshakeOptions) -> Result<Option<NodeInfo>, NodeError> {
+    async fn handshake(&mut self, _: HandshakeOptions) -> Result<NodeInfo, NodeError> {
         let delay = (self.server.lock().delay)();
         sleep(delay).await;
         let frozen_until = self.server.lock().frozen_until;
@@ -299,7 +299,7 @@ impl Session for Link {
         }
         let is_open = self.number > self.server.lock().closed;
         match self.end {
-            None if is_open => Ok(None),
+            None if is_open => Ok(NodeInfo::withheld()),
             Some(Fate::Lost) => std::future::pending().await,
             _ => Err(NodeError::new(Cause::Refused, "closed")),
         }

@@ -52,7 +52,9 @@ const NSS_WRAPPER: Need = Need {
     present: has_nss_wrapper,
     replaceable: false,
     needed_by: |test| {
-        test.is_in("several_addresses") || test.is_in("system") && test.is_in("outages")
+        test.is_in("several_addresses")
+            || test.is_in("host_names")
+            || test.is_in("system") && test.is_in("outages")
     },
 };
 

@@ -24,6 +24,8 @@
 //! | loses its connection | are sent once more on the next connection. A release is sent until its keys have expired, or until the node is back if its acquire is [unanswered] |
 //! | gets no response | wait in a [stall], during which [spares] look for a connection that works |
 //!
+//! The worker also changes connections if its [host name](host_name) leads to another server.
+//!
 //! A request that is sent again may already have run, so a retried acquire is preceded by its own
 //! release, called the *undo*.
 //!
@@ -43,6 +45,7 @@ mod attempts;
 mod backlog;
 mod calls;
 mod exchange;
+mod host_name;
 mod inbox;
 mod lanes;
 mod pending;
@@ -67,6 +70,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
 
 use self::backlog::Backlog;
+pub(crate) use self::host_name::HostName;
 pub(crate) use self::pending::PendingRequest;
 pub(crate) use self::progress::ConnectProgress;
 #[cfg(feature = "redis")]

@@ -183,8 +183,14 @@ impl Eligibility {
             self.restart_guard
                 .record_loss(GuardReason::Promotion, age, now);
         }
-        let may_lack_keys = is_after_failover && former.is_some();
-        if let Some(peers) = self.peers.as_ref().filter(|_| may_lack_keys) {
+        if is_after_failover && former.is_some() {
+            self.check_leases();
+        }
+    }
+
+    /// Has the manager check its leases, because the node's new server may lack their keys.
+    pub(crate) fn check_leases(&self) {
+        if let Some(peers) = &self.peers {
             peers.failover_signal().notify_one();
         }
     }

@@ -1,5 +1,6 @@
 //! Kinds of nodes, their connections and their failures.
 
+mod host_names;
 mod long_outage;
 mod outage_logs;
 mod planned_failover;

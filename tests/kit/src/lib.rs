@@ -17,6 +17,7 @@ mod error;
 mod eventually;
 mod folder;
 mod host;
+pub mod host_file;
 pub mod measure;
 mod pasted;
 mod port;

@@ -116,7 +116,24 @@ impl Proxy {
         upstream: SocketAddr,
         hook: impl FnMut(Direction, &mut Vec<u8>) -> Delivery + Clone + Send + 'static,
     ) -> Self {
-        let listener = NETWORK.spawn(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)));
+        Self::listen((Ipv4Addr::LOCALHOST, 0).into(), upstream, hook).await
+    }
+
+    /// Starts a proxy at `address`.
+    ///
+    /// # Panics
+    ///
+    /// If the address is in use.
+    pub async fn at(address: SocketAddr, upstream: SocketAddr) -> Self {
+        Self::listen(address, upstream, |_, _| Delivery::Whole).await
+    }
+
+    async fn listen(
+        address: SocketAddr,
+        upstream: SocketAddr,
+        hook: impl FnMut(Direction, &mut Vec<u8>) -> Delivery + Clone + Send + 'static,
+    ) -> Self {
+        let listener = NETWORK.spawn(TcpListener::bind(address));
         let listener = listener.await.expect("binding does not panic");
         let listener = listener.expect("a free port on the loopback");
         let addr = listener

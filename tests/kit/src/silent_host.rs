@@ -9,15 +9,13 @@ use tokio::process::Command;
 
 use crate::error::StartError;
 use crate::folder::Folder;
-use crate::program::library;
+use crate::host_file;
 
 /// A host name with two addresses. The first answers no attempt to connect, like a host that is
 /// gone.
 #[derive(Debug)]
 pub struct SilentHost {
     folder: Folder,
-    /// The path of nss_wrapper, which replaces `/etc/hosts` for a process without any privileges.
-    wrapper: String,
     _listener: TcpListener,
     _waiting: Vec<TcpStream>,
 }
@@ -32,13 +30,10 @@ impl SilentHost {
     ///
     /// # Errors
     ///
-    /// If another program listens there, or nss_wrapper is not installed.
+    /// If another program listens there.
     pub async fn new(port: u16) -> Result<Self, StartError> {
         let failed = || StartError::io("cannot make an address silent");
-        let (wrapper, folder) = (
-            library("libnss_wrapper.so", "libnss-wrapper")?,
-            Folder::create()?,
-        );
+        let folder = Folder::create()?;
         let hosts = Self::ADDRESSES
             .map(|address| format!("{address} {}\n", Self::NAME))
             .concat();
@@ -46,21 +41,19 @@ impl SilentHost {
         let (listener, waiting) = silence(Self::ADDRESSES[0], port).await.map_err(failed())?;
         Ok(Self {
             folder,
-            wrapper,
             _listener: listener,
             _waiting: waiting,
         })
     }
 
     /// A command that knows the host name, also after `env_clear`. Linux only.
+    ///
+    /// # Panics
+    ///
+    /// If nss_wrapper is not installed.
     pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
-        let hosts = format!("NSS_WRAPPER_HOSTS={}/hosts", self.folder.path().display());
-        let mut command = Command::new("env");
-        command
-            .arg(format!("LD_PRELOAD={}", self.wrapper))
-            .arg(hosts)
-            .arg(program);
-        command
+        let command = host_file::command(&self.folder.path().join("hosts"), program);
+        command.unwrap_or_else(|error| panic!("{error}"))
     }
 }
 

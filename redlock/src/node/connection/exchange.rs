@@ -153,12 +153,11 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         !self.session.may_route_by_first_key() && !self.state.known.lock().has_slots
     }
 
-    /// Abandons this connection because it is silent while the node responds on another one.
-    /// Returns the same kind of error as a closed connection, so that the requests in flight are
-    /// sent again.
-    pub(super) fn abandon_silent_connection(&mut self) -> NodeError {
+    /// Abandons this connection in favour of another one, for this `reason`. Returns the same kind
+    /// of error as a closed connection, so that the requests in flight are sent again.
+    pub(super) fn abandon_connection(&mut self, reason: &str) -> NodeError {
         self.session.discard_undelivered();
-        NodeError::new(Cause::Refused, "the connection has stopped responding")
+        NodeError::new(Cause::Refused, reason)
     }
 
     /// Closes the connection. Returns the requests that will get no response, oldest first.

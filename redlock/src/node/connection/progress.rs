@@ -1,6 +1,7 @@
 //! The steps of one attempt to connect, so that a timeout can name the slow one.
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,6 +44,8 @@ struct StepTimes {
     explanation: Option<String>,
     /// The advice for a server that does not respond, if the URL may be wrong about TLS.
     tls_advice: Option<String>,
+    /// A host name that was looked up before the attempt, with its addresses.
+    looked_up: Option<(String, Vec<SocketAddr>)>,
 }
 
 impl StepTimes {
@@ -64,7 +67,22 @@ impl ConnectProgress {
             longest: Duration::ZERO,
             explanation: None,
             tls_advice: None,
+            looked_up: None,
         })))
+    }
+
+    /// Starts an attempt that has already found the `addresses` of `host`.
+    pub(super) fn with_addresses(host: &str, addresses: Vec<SocketAddr>) -> Self {
+        let progress = Self::new();
+        progress.0.lock().looked_up = Some((host.to_owned(), addresses));
+        progress
+    }
+
+    /// Returns the addresses of `host`, if the attempt has already found them for this `port`.
+    pub(crate) fn addresses_of(&self, host: &str, port: u16) -> Option<Vec<SocketAddr>> {
+        let (name, addresses) = self.0.lock().looked_up.clone()?;
+        let has_port = addresses.iter().all(|address| address.port() == port);
+        (name == host && has_port).then_some(addresses)
     }
 
     /// Ends the current step, and starts `step`.

@@ -25,7 +25,7 @@ use crate::node::Request;
 const MAX_CONCURRENT_ATTEMPTS: usize = 2;
 /// How long an attempt may take, unless the node timeout is longer. The redis crate's cluster
 /// client needs two seconds to give up on a hung shard.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
+pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The attempts to open a spare connection to one node.
 pub(super) struct SpareConnections<S> {
@@ -161,8 +161,13 @@ impl<S: Session + 'static> SpareConnections<S> {
         if let Some(spare) =
             spare.filter(|spare| self.state.stall.is_stalled_since_before(spare.asked_at))
         {
-            self.ready = Some(spare.connected);
-            self.attempts.abort_all();
+            self.set_ready(spare.connected);
         }
+    }
+
+    /// Makes `connected` the next connection.
+    pub(super) fn set_ready(&mut self, connected: ReadyConnection<S>) {
+        self.ready = Some(connected);
+        self.attempts.abort_all();
     }
 }

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::progress::ConnectStep;
-use super::{ConnectProgress, PendingRequest};
+use super::{ConnectProgress, HostName, PendingRequest};
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::marker::{ExpectedMarker, Marker};
@@ -103,6 +103,11 @@ pub(crate) trait Session: Send {
 
     /// Returns the Sentinels' view of the server, if the node is behind Sentinels.
     fn primary(&self) -> Option<Primary> {
+        None
+    }
+
+    /// Takes the host name to follow, if the server was found by one.
+    fn take_host_name(&mut self) -> Option<HostName> {
         None
     }
 

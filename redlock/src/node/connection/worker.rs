@@ -8,6 +8,7 @@ use tokio::time::{Instant, timeout};
 
 use super::attempts::{CONNECT_TIMEOUT, ConnectAttempts};
 use super::exchange::Exchange;
+use super::host_name::wait_for_other_server;
 use super::inbox::Inbox;
 use super::spares::SpareConnections;
 use super::transport::ReadyConnection;
@@ -54,10 +55,10 @@ impl<S: Session + 'static> Worker<S> {
         while !self.inbox.is_closed_and_empty() {
             let error = match self.connect(outage.as_ref()).await {
                 Err(error) => error,
-                Ok(session) => {
+                Ok(connected) => {
                     outage = None;
                     let since = Instant::now();
-                    let Err(error) = self.serve_requests(session).await else {
+                    let Err(error) = self.serve_requests(connected).await else {
                         return;
                     };
                     pause = if since.elapsed() > MAX_RECONNECT_DELAY {
@@ -94,23 +95,23 @@ impl<S: Session + 'static> Worker<S> {
         self.inbox.drop_expired_releases();
     }
 
-    async fn connect(&mut self, outage: Option<&NodeError>) -> Result<S, NodeError> {
+    async fn connect(
+        &mut self,
+        outage: Option<&NodeError>,
+    ) -> Result<ReadyConnection<S>, NodeError> {
         let limit = self.state.at_least_node_timeout(CONNECT_TIMEOUT);
         let options = self.state.handshake_options();
         let connecting = self.attempts.connect(&mut self.spares, limit, options);
-        let ReadyConnection {
-            session,
-            info,
-            response_time,
-        } = match outage {
+        let connected = match outage {
             Some(outage) => self.inbox.reject_requests_until(outage, connecting).await?,
             None => {
                 self.state.known.lock().connection = ConnectionState::Connecting;
                 connecting.await?
             }
         };
+        let ReadyConnection { session, info, .. } = &connected;
         self.state.stall.end();
-        self.state.known.lock().response_time = response_time;
+        self.state.known.lock().response_time = connected.response_time;
         self.state
             .subscriptions
             .lock()
@@ -119,21 +120,33 @@ impl<S: Session + 'static> Worker<S> {
             let mut known = self.state.known.lock();
             known
                 .eligibility
-                .record_sentinel_primary(&self.state.name, primary, &info);
+                .record_sentinel_primary(&self.state.name, primary, info);
         }
         self.inbox.retry_unanswered_releases(&self.state.backlog);
-        self.state.record_handshake(&session, &info);
-        Ok(session)
+        self.state.record_handshake(session, info);
+        Ok(connected)
     }
 
     /// Uses a connection until it breaks or a spare replaces it. Returns `Ok` once there is no work
     /// left.
-    async fn serve_requests(&mut self, session: S) -> Result<(), NodeError> {
+    async fn serve_requests(&mut self, connected: ReadyConnection<S>) -> Result<(), NodeError> {
+        let ReadyConnection {
+            mut session, info, ..
+        } = connected;
+        let host = session.take_host_name();
+        let moving = wait_for_other_server(host, info.run_id, &self.transport, &self.state);
         let mut exchange = Exchange::new(session, &self.state, &mut self.inbox);
         let ended = tokio::select! {
             biased;
             ended = exchange.run() => ended,
-            () = self.spares.wait_until_ready() => Err(exchange.abandon_silent_connection()),
+            () = self.spares.wait_until_ready() => {
+                Err(exchange.abandon_connection("the connection has stopped responding"))
+            }
+            connected = Box::pin(moving) => {
+                self.spares.set_ready(connected);
+                self.state.known.lock().eligibility.check_leases();
+                Err(exchange.abandon_connection("the host name leads to another server"))
+            }
             never = self.state.stall.request_spares_while_stalled() => match never {},
         };
         let open = exchange.into_requests();

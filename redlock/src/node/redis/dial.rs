@@ -8,6 +8,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use futures_util::future::select_ok;
 use parking_lot::Mutex;
 use redis::aio::MultiplexedConnection;
@@ -29,7 +30,7 @@ use super::threads::BlockingThreads;
 use super::tls::{self, TlsSettings};
 use crate::error::Cause;
 use crate::node::Peers;
-use crate::node::connection::{ConnectProgress, ConnectStep};
+use crate::node::connection::{ConnectProgress, ConnectStep, HostName};
 
 /// Opens the connections of one node.
 pub(super) struct Dialer {
@@ -50,6 +51,8 @@ pub(super) struct OpenConnection {
     /// Makes the socket close with a TCP reset. This has no effect on a Unix socket, or on a
     /// connection that the redis crate has opened.
     pub(super) reset: ResetFlag,
+    /// The server's address. If the redis crate has connected, it is one of these.
+    pub(super) addresses: Vec<SocketAddr>,
 }
 
 impl Dialer {
@@ -175,32 +178,33 @@ impl Dialer {
         match info.addr() {
             ConnectionAddr::Tcp(host, port) => {
                 let stream = self.open_socket(host, *port, &info, progress).await?;
-                let reset = stream.reset.clone();
-                log_in(stream, reset, &info, config, progress).await
+                let (reset, address) = (stream.reset.clone(), stream.stream.peer_addr().ok());
+                log_in(stream, reset, address, &info, config, progress).await
             }
             #[cfg(feature = "tls-no-provider")]
             ConnectionAddr::TcpTls { host, port, .. } => {
                 self.tls.reload_certificate_files(&self.threads).await;
                 let Some(connector) = self.tls.own_connector_if_usable(info.addr())? else {
                     tls::install_provider_if_missing()?;
+                    let addresses = self.resolve(host, *port, progress).await?;
                     progress.start_step(ConnectStep::Delegated);
-                    return self.connect_via_redis_crate(info, config).await;
+                    return self.connect_via_redis_crate(info, config, addresses).await;
                 };
                 let name = tls::server_name(host)?;
                 let stream = self.open_socket(host, *port, &info, progress).await?;
                 progress.start_step(ConnectStep::TlsHandshake);
-                let reset = stream.reset.clone();
+                let (reset, address) = (stream.reset.clone(), stream.stream.peer_addr().ok());
                 let stream = connector.connect(name, stream).await?;
                 progress.set_tls_advice(None);
-                log_in(stream, reset, &info, config, progress).await
+                log_in(stream, reset, address, &info, config, progress).await
             }
             #[cfg(unix)]
             ConnectionAddr::Unix(path) => {
                 progress.start_step(ConnectStep::Socket);
                 let stream = tokio::net::UnixStream::connect(path).await?;
-                log_in(stream, ResetFlag::default(), &info, config, progress).await
+                log_in(stream, ResetFlag::default(), None, &info, config, progress).await
             }
-            _ => self.connect_via_redis_crate(info, config).await,
+            _ => self.connect_via_redis_crate(info, config, Vec::new()).await,
         }
     }
 
@@ -212,11 +216,7 @@ impl Dialer {
         info: &ConnectionInfo,
         progress: &ConnectProgress,
     ) -> io::Result<ResettableSocket> {
-        progress.start_step(ConnectStep::Lookup);
-        let addresses = self.resolve(host, port).await?;
-        if addresses.is_empty() {
-            return Err(io::Error::other("the host name has no address"));
-        }
+        let addresses = self.resolve(host, port, progress).await?;
         progress.start_step(ConnectStep::Socket);
         let connect = |address| Box::pin(TcpStream::connect(address));
         let (stream, _slower) = select_ok(addresses.into_iter().map(connect)).await?;
@@ -225,13 +225,46 @@ impl Dialer {
         Ok(ResettableSocket { stream, reset })
     }
 
-    async fn resolve(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    /// Returns the addresses of `host`. There is at least one.
+    async fn resolve(
+        &self,
+        host: &str,
+        port: u16,
+        progress: &ConnectProgress,
+    ) -> io::Result<Vec<SocketAddr>> {
+        progress.start_step(ConnectStep::Lookup);
         if let Ok(address) = host.parse::<IpAddr>() {
             return Ok(vec![SocketAddr::new(address, port)]);
         }
-        let place = (host.to_owned(), port);
-        let found = self.threads.run(async move || place.to_socket_addrs());
-        Ok(found.await??.collect())
+        let addresses = match progress.addresses_of(host, port) {
+            Some(addresses) => addresses,
+            None => look_up(self.threads.clone(), host.to_owned(), port).await?,
+        };
+        if addresses.is_empty() {
+            return Err(io::Error::other("the host name has no address"));
+        }
+        Ok(addresses)
+    }
+
+    /// Returns the host name in `server`, if it has one. The name has led to `addresses`.
+    pub(super) fn host_name(
+        &self,
+        server: &ConnectionAddr,
+        addresses: Vec<SocketAddr>,
+    ) -> Option<HostName> {
+        let (ConnectionAddr::Tcp(host, port) | ConnectionAddr::TcpTls { host, port, .. }) = server
+        else {
+            return None;
+        };
+        let (threads, name, port) = (self.threads.clone(), host.clone(), *port);
+        host.parse::<IpAddr>().is_err().then(|| HostName {
+            name: host.clone(),
+            addresses,
+            look_up: Box::new(move || {
+                let looking = look_up(threads.clone(), name.clone(), port);
+                looking.map(Result::unwrap_or_default).boxed()
+            }),
+        })
     }
 
     /// Lets the redis crate connect, because only it can read the TLS settings of its clients.
@@ -239,9 +272,10 @@ impl Dialer {
         &self,
         info: ConnectionInfo,
         config: AsyncConnectionConfig,
+        addresses: Vec<SocketAddr>,
     ) -> RedisResult<OpenConnection> {
         let client = redis::Client::open(info)?;
-        let config = config.set_dns_resolver(BlockingResolver);
+        let config = config.set_dns_resolver(ResolvedAddresses(addresses.clone()));
         let connecting = self.threads.run(async move || {
             client
                 .get_multiplexed_async_connection_with_config(&config)
@@ -253,32 +287,33 @@ impl Dialer {
             // here, because the redis crate has opened this connection and owns its task.
             driver: JoinSet::new(),
             reset: ResetFlag::default(),
+            addresses,
         })
     }
 }
 
-/// Looks up names on the calling thread, which is one of the bounded [`BlockingThreads`].
-struct BlockingResolver;
+async fn look_up(threads: BlockingThreads, host: String, port: u16) -> io::Result<Vec<SocketAddr>> {
+    let found = threads.run(async move || (host, port).to_socket_addrs());
+    Ok(found.await??.collect())
+}
 
-impl redis::io::AsyncDNSResolver for BlockingResolver {
+/// Gives the redis crate the result of our own lookup.
+struct ResolvedAddresses(Vec<SocketAddr>);
+
+impl redis::io::AsyncDNSResolver for ResolvedAddresses {
     fn resolve<'a, 'b: 'a>(
         &'a self,
-        host: &'b str,
-        port: u16,
+        _host: &'b str,
+        _port: u16,
     ) -> redis::RedisFuture<'a, Box<dyn Iterator<Item = SocketAddr> + Send + 'a>> {
-        Box::pin(async move {
-            let addresses = (host, port).to_socket_addrs()?;
-            if addresses.len() == 0 {
-                return Err((ErrorKind::Io, "the host name has no address").into());
-            }
-            Ok(Box::new(addresses) as Box<dyn Iterator<Item = SocketAddr> + Send>)
-        })
+        Box::pin(async move { Ok(Box::new(self.0.iter().copied()) as Box<_>) })
     }
 }
 
 async fn log_in(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     reset: ResetFlag,
+    address: Option<SocketAddr>,
     info: &ConnectionInfo,
     config: AsyncConnectionConfig,
     progress: &ConnectProgress,
@@ -292,6 +327,7 @@ async fn log_in(
         connection,
         driver,
         reset,
+        addresses: Vec::from_iter(address),
     })
 }
 

@@ -22,7 +22,7 @@ use super::socket::ResetFlag;
 use super::{call, errors, permissions, reply, script, wrong_server};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{
-    Call, CallError, CallLimits, CallOptions, ConnectProgress, HandshakeOptions, Notice,
+    Call, CallError, CallLimits, CallOptions, ConnectProgress, HandshakeOptions, HostName, Notice,
     PendingRequest, Session, script_lost_error,
 };
 use crate::node::primary::Primary;
@@ -52,6 +52,7 @@ pub(super) struct RedisSession {
     is_sharded: Arc<AtomicBool>,
     /// The address of the server. `None` for a whole cluster.
     address: Option<ConnectionAddr>,
+    host_name: Option<HostName>,
     dialect: Dialect,
     publishes: bool,
     missing_permission: Option<NodeError>,
@@ -92,6 +93,7 @@ impl RedisSession {
                 connection,
                 driver,
                 reset,
+                addresses,
             },
             dialect,
         ) = connected.map_err(|error| {
@@ -101,11 +103,15 @@ impl RedisSession {
             wrong_server::with_sentinel_advice(failure, info.addr())
         })?;
         dialer.confirm_scheme(role);
+        // The Sentinels, and not a host name, say where their primary is.
+        let host_name = dialer.host_name(info.addr(), addresses);
+        let host_name = host_name.filter(|_| role == ServerRole::Plain);
         Ok(Self {
             send: command_sender(connection.clone(), role, info.addr()),
             is_cluster_routed: false,
             is_sharded: Arc::default(),
             address: Some(info.addr().clone()),
+            host_name,
             subscriber: (dialect == Dialect::Resp3).then_some(connection),
             dialect,
             publishes: false,
@@ -146,6 +152,7 @@ impl RedisSession {
             is_cluster_routed: true,
             is_sharded,
             address: None,
+            host_name: None,
             subscriber: None,
             dialect: Dialect::Resp2,
             publishes: false,
@@ -290,6 +297,10 @@ impl Session for RedisSession {
 
     fn primary(&self) -> Option<Primary> {
         self.primary.clone()
+    }
+
+    fn take_host_name(&mut self) -> Option<HostName> {
+        self.host_name.take()
     }
 
     fn publishes(&self) -> bool {

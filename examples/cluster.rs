@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use redlock::{Redlock, RestartGuard};
+use redlock::Redlock;
 use testkit::RedisCluster;
 
 #[tokio::main]
@@ -16,6 +16,7 @@ async fn main() -> anyhow::Result<()> {
         Some(url) => lesson(&url).await,
         None => {
             let cluster = RedisCluster::start().await?;
+            println!("the shards have just started, so the first locks wait about 11 s");
             lesson(&cluster.url()).await
         }
     }
@@ -24,8 +25,6 @@ async fn main() -> anyhow::Result<()> {
 pub(crate) async fn lesson(url: &str) -> anyhow::Result<()> {
     let redlock = Redlock::builder()
         .nodes([url])
-        // The client cannot detect that a shard has restarted, so the restart guard would not help.
-        .restart_guard(RestartGuard::Off)
         // By default, a cluster keeps the token counter of every name for a day.
         .remember_tokens(Duration::from_secs(10 * 60))
         .build()?;

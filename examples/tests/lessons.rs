@@ -30,13 +30,14 @@ async fn the_long_job_example_renews_its_lease_and_stops_when_the_lock_is_lost()
 }
 
 #[tokio::test]
-async fn locks_on_a_cluster_use_every_shard_and_leave_only_counters_for_ten_minutes() {
+async fn locks_on_a_cluster_use_every_shard_and_leave_only_markers_and_counters_for_ten_minutes() {
     let servers = testkit::RedisCluster::start().await.unwrap();
     cluster::lesson(&servers.url()).await.unwrap();
     for shard in servers.shards() {
         let counters = shard.keys("redlock:fence:*").await;
         assert!(!counters.is_empty());
-        assert_eq!(shard.keys("*").await, counters);
+        let markers = shard.keys("redlock:marker:*").await;
+        assert_eq!(shard.keys("*").await, [&counters[..], &markers].concat());
         let life = shard.command(&["TTL", &counters[0]]).await.unwrap().int();
         assert!(matches!(life, Some(500..=600)), "{life:?}");
     }

@@ -206,7 +206,10 @@ pub(crate) async fn ours(urls: &[String], ttl: Duration) -> anyhow::Result<Redlo
 /// Returns a manager for the cluster that has the shards at `urls`.
 fn ours_on_cluster(urls: &[String]) -> anyhow::Result<Redlock> {
     let hosts = urls.join(",").replace("redis://", "");
-    let builder = Redlock::builder().nodes([format!("redis+cluster://{hosts}")]);
-    let builder = builder.ttl(TTL).max_ttl(TTL);
-    Ok(builder.restart_guard(RestartGuard::Off).build()?)
+    let build = |guard| {
+        let builder = Redlock::builder().nodes([format!("redis+cluster://{hosts}")]);
+        builder.ttl(TTL).max_ttl(TTL).restart_guard(guard).build()
+    };
+    // The bench is also built with releases that have no guard for a cluster.
+    Ok(build(RestartGuard::For(Duration::ZERO)).or_else(|_| build(RestartGuard::Off))?)
 }

@@ -13,7 +13,8 @@ pub use crate::node::redis::{
 #[cfg(feature = "internals")]
 pub use crate::node::suite::{ask, conformance};
 pub use crate::node::{
-    ConnectionState, KeyState, Marker, NodeStatus, Peers, Reply, Request, Responder, Subscriber,
+    ConnectionState, KeyState, Marker, NodeStatus, Peers, Reply, Request, Responder, ShardReport,
+    Subscriber,
 };
 pub use crate::protocol::fencing::{ChosenToken, granted_token, raised_counter};
 pub use crate::protocol::limits::{CONNECT_GRACE_PERIOD, DEFAULT_REMEMBER_TOKENS, DEFAULT_TTL};

@@ -11,6 +11,7 @@ mod primary;
 pub(crate) mod redis;
 mod request;
 mod responder;
+mod shards;
 #[cfg(feature = "sim")]
 pub(crate) mod sim;
 #[cfg(feature = "internals")]
@@ -25,14 +26,15 @@ use futures_util::future::BoxFuture;
 pub(crate) use self::floor::LongCountersReason;
 #[cfg(feature = "redis")]
 pub(crate) use self::info::Fact;
-pub(crate) use self::info::{CLUSTER_WITHOUT_INFO_WARNING, UNVERIFIED_CERTIFICATE_WARNING};
 pub use self::info::{NodeInfo, Role};
+pub(crate) use self::info::{UNGUARDED_CLUSTER_WARNING, UNVERIFIED_CERTIFICATE_WARNING};
 pub use self::marker::Marker;
 pub use self::peers::Peers;
 pub(crate) use self::primary::{CONFIRMATION_TTL, MIN_SAFE_DOWN_AFTER};
 pub use self::request::{KeyState, Reply, Request};
 pub(crate) use self::responder::{Recipient, Response};
 pub use self::responder::{Responder, Subscriber};
+pub use self::shards::ShardReport;
 use crate::error::{Cause, FailureKind, NodeError};
 
 /// One independent lock server.
@@ -138,6 +140,10 @@ pub struct NodeStatus {
     pub publishes: bool,
     /// Whether restarts of the node go unnoticed, so that the restart guard would protect nothing.
     pub hides_restarts: bool,
+    /// Whether the node is a whole cluster.
+    pub(crate) is_cluster: bool,
+    /// Whether the first check of a cluster's shards has yet to show if they vote.
+    pub(crate) is_unchecked: bool,
     /// Whether the handle accepts any TLS certificate from the server.
     pub is_unverified: bool,
     /// The kind of failure that `ineligible` and `detail` describe.
@@ -155,7 +161,7 @@ pub struct NodeStatus {
     /// Whether the node's marker reveals its restarts, even if the user may not run `INFO`.
     pub(crate) has_marker: bool,
     /// Why the marker cannot reveal every loss of keys.
-    pub(crate) marker_warning: Option<&'static str>,
+    pub(crate) marker_warnings: Option<Arc<[String]>>,
     /// What an operator should know about the node's URL, its Sentinels or its cluster.
     pub(crate) warnings: Option<Arc<[Warning]>>,
 }
@@ -164,6 +170,10 @@ impl NodeStatus {
     /// Returns how long the node has been [silent](Self::silent_since).
     pub(crate) fn silence(&self) -> Duration {
         self.silent_since.map_or(Duration::ZERO, |at| at.elapsed())
+    }
+
+    pub(crate) fn marker_warnings(&self) -> &[String] {
+        self.marker_warnings.as_deref().unwrap_or_default()
     }
 
     pub(crate) fn warnings(&self) -> &[Warning] {

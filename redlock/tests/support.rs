@@ -20,6 +20,7 @@ mod redis;
 pub(crate) mod rollouts;
 pub(crate) mod secrets;
 pub(crate) mod sentinels;
+pub(crate) mod shard_accidents;
 pub(crate) mod simulated;
 mod time;
 pub(crate) mod tls;

@@ -9,6 +9,7 @@ use crate::{api, layers, needs, python, rendered_docs, setup};
 const LUA: &[&str] = &[
     "redlock/benches/contender/plain.lua",
     "redlock/src/node/redis/lock.lua",
+    "redlock/src/node/redis/shard.lua",
     "stock/src/cache/put.lua",
     "stock/src/redis_owner",
     "stock/src/repository/resident",

@@ -1,6 +1,6 @@
 //! The throughput of many tasks with free names, on a Redis Cluster.
 
-use testkit::RedisCluster;
+use testkit::{RedisCluster, RedisServer};
 
 use super::free::{Free, Load};
 use super::tasks::Habit;
@@ -8,7 +8,10 @@ use super::{Bench, Report};
 use crate::contender::Kind;
 
 pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Result<()> {
-    let cluster = RedisCluster::start().await?;
+    let policy = RedisServer::builder()
+        .arg("--maxmemory-policy")
+        .arg(&bench.args.policy);
+    let cluster = RedisCluster::with(policy).await?;
     let kinds = bench.args.ours_and(&[Kind::Rslock]);
     for _ in 0..bench.args.rounds {
         for &kind in &kinds {

@@ -249,6 +249,16 @@ impl NodeError {
         Self { detail, ..self }
     }
 
+    /// Puts the part of the node that has failed in front of the error's detail.
+    #[cfg(feature = "redis")]
+    pub(crate) fn with_place(self, place: &str) -> Self {
+        let detail = match self.detail.as_str() {
+            "" => place.to_owned(),
+            detail => format!("{place}: {detail}"),
+        };
+        Self { detail, ..self }
+    }
+
     pub(crate) fn with_kind(self, kind: FailureKind) -> Self {
         Self { kind, ..self }
     }

@@ -99,8 +99,6 @@ impl Builder {
     /// | a primary managed by Sentinel | `redis+sentinel://[[user]:password@]host[:port][,host[:port]…]/service[/db][?sentinel_username=…&sentinel_password=…]` | `sentinel` |
     /// | any of these over TLS | `rediss` in place of `redis` | `tls` |
     ///
-    /// A cluster requires [`RestartGuard::Off`].
-    ///
     /// In a user name or password, write `/` as `%2F`, `?` as `%3F`, `#` as `%23`, `@` as `%40` and
     /// `%` as `%25`. In a query parameter, also write `&` as `%26`. User names and passwords never
     /// appear in messages.

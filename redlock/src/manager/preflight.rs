@@ -11,7 +11,7 @@ use super::votes::Votes;
 use crate::background::with_timers;
 use crate::error::{Cause, FailureKind, NodeFailure};
 use crate::node::{
-    CLUSTER_WITHOUT_INFO_WARNING, LongCountersReason, NodeInfo, NodeStatus, Reply, Request,
+    LongCountersReason, NodeInfo, NodeStatus, Reply, Request, UNGUARDED_CLUSTER_WARNING,
     UNVERIFIED_CERTIFICATE_WARNING, WarningKind,
 };
 use crate::protocol::limits::CONNECT_GRACE_PERIOD;
@@ -134,10 +134,10 @@ impl Redlock {
     /// Sends `INFO` to every node, and returns each node's result.
     async fn fetch_server_info(&self) -> Vec<InfoResult> {
         let nodes = &self.shared.nodes;
-        if self.shared.peers.uses_markers() {
-            // The node's status shows the result, which arrives before the response to `INFO`.
-            nodes.start_round(|_| Some(Request::CheckMarker { known: None }));
-        }
+        let checks = nodes.start_round(|node| {
+            let uses_marker = self.shared.peers.uses_marker(nodes.status(node).is_cluster);
+            uses_marker.then_some(Request::CheckMarker { known: None })
+        });
         let max_ttl = Some(nodes.limits.max_ttl);
         let round = nodes.start_round(|_| Some(Request::Info { max_ttl }));
         // Wait longer than a lock request would, because the state of a slow node is useful too.
@@ -145,9 +145,11 @@ impl Redlock {
             .limits
             .node_timeout
             .saturating_add(CONNECT_GRACE_PERIOD);
-        let snapshot = nodes
-            .wait_and_snapshot(&round, WaitUntil::Complete, limit, CONNECT_GRACE_PERIOD)
-            .await;
+        let wait_for = |round| {
+            nodes.wait_and_snapshot(round, WaitUntil::Complete, limit, CONNECT_GRACE_PERIOD)
+        };
+        // The nodes' statuses show the results of the checks.
+        let (_, snapshot) = tokio::join!(wait_for(&checks), wait_for(&round));
         let report = |(node, reply)| match reply {
             Ok(Reply::Info(info)) => Ok(*info),
             Ok(other) => Err(NodeFailure::unexpected(node, &other)),
@@ -199,7 +201,7 @@ impl Redlock {
             )),
             // A release normally publishes a notice that wakes waiting clients. Do not warn that
             // the notice is missing on a cluster, because no permission would enable it there.
-            TrialResult::LockedWithoutNotice if findings.status.hides_restarts => {}
+            TrialResult::LockedWithoutNotice if findings.status.is_cluster => {}
             TrialResult::LockedWithoutNotice => {
                 problems.push(NO_RELEASE_NOTICES_WARNING.to_owned());
             }
@@ -211,14 +213,14 @@ impl Redlock {
                 .is_unverified
                 .then(|| UNVERIFIED_CERTIFICATE_WARNING.to_owned()),
         );
-        if findings.status.hides_restarts {
-            problems.push(CLUSTER_WITHOUT_INFO_WARNING.to_owned());
-        } else {
-            let status = &findings.status;
+        let status = &findings.status;
+        if !status.is_cluster {
             let max_ttl = self.shared.nodes.configured_max_ttl;
             problems.extend(info.problems(max_ttl, status.has_marker));
-            problems.extend(status.marker_warning.map(str::to_owned));
+        } else if !self.shared.peers.uses_marker(true) {
+            problems.push(UNGUARDED_CLUSTER_WARNING.to_owned());
         }
+        problems.extend_from_slice(status.marker_warnings());
         // Being cut off is usually also the reason why the node does not vote, which is listed
         // above.
         let is_cut_off = findings.status.kind == FailureKind::CutOff;

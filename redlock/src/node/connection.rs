@@ -137,7 +137,7 @@ impl<S: Session + 'static> Connection<S> {
     /// Creates a connection to the node called `name`. It connects on first use.
     pub(crate) fn new(name: Arc<str>, transport: Transport<S>) -> Self {
         let known = KnownStatus {
-            eligibility: Eligibility::new(transport.clock),
+            eligibility: Eligibility::new(transport.clock).with_cluster(transport.is_cluster),
             connection: ConnectionState::Connecting,
             handshake_at: None,
             response_time: Duration::ZERO,
@@ -215,6 +215,7 @@ impl<S: Session + 'static> Connection<S> {
         let known = self.state.known.lock();
         let ineligibility = || known.eligibility.ineligibility(&self.state.name);
         let rejection = known.outage.clone().or_else(ineligibility);
+        let rejection = rejection.or_else(|| known.eligibility.shard_refusal());
         NodeStatus {
             connection: known.connection,
             handshake_at: known.handshake_at,
@@ -223,10 +224,11 @@ impl<S: Session + 'static> Connection<S> {
             undelivered: self.state.backlog.releases.taken_count(),
             postponed: self.state.backlog.postponed.taken_count(),
             publishes: known.publishes,
-            hides_restarts: self.transport.is_cluster,
+            is_cluster: self.transport.is_cluster,
+            is_unchecked: known.eligibility.has_unchecked_shards(),
             long_counters: known.eligibility.long_counters_reason(),
             has_marker: known.eligibility.marker.is_known(),
-            marker_warning: known.eligibility.marker.warning(),
+            marker_warnings: known.eligibility.marker.warnings(),
             short_down_after: known
                 .eligibility
                 .sentinel_primary()
@@ -308,6 +310,9 @@ impl SharedState {
         if let Some(checked) = session.checked_marker() {
             known.eligibility.record_marker(checked);
         }
+        if let Some(id) = session.cluster_id() {
+            known.eligibility.record_cluster(id);
+        }
         self.record_response(known, info);
     }
 
@@ -326,9 +331,7 @@ impl SharedState {
         known.has_slots |= info.cluster;
         let votes_again = known.eligibility.ineligibility(&self.name).is_none()
             && std::mem::take(&mut known.has_warned);
-        let mut problems = known
-            .eligibility
-            .problems(&self.name, info, self.is_cluster);
+        let mut problems = known.eligibility.problems(&self.name, info);
         problems.retain(|problem| known.logged_problems.insert(problem.clone()));
         drop(known);
         if votes_again {

@@ -10,20 +10,23 @@ use crate::clock::{Clock, Moment};
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::floor::{LongCountersReason, NodeTime};
-use crate::node::marker::{ExpectedMarker, Marker, MarkerState};
+use crate::node::marker::{ExpectedMarker, MarkerState};
 use crate::node::primary::{CONFIRMATION_TTL, Primary};
-use crate::node::{CLUSTER_WITHOUT_INFO_WARNING, NodeInfo, Peers, Request, Role};
+use crate::node::{NodeInfo, Peers, Request, Response, Role, UNGUARDED_CLUSTER_WARNING};
 use crate::protocol::resource::MAX_TTL_KEY;
 use crate::protocol::restart::{GuardReason, RestartGuardState};
 
 const RECENT_PROMOTION_MESSAGE: &str = "a replica took over recently";
-const LOST_KEYS_MESSAGE: &str = "the node may have lost keys to a flush, an eviction or a failover; \
+pub(super) const LOST_KEYS_MESSAGE: &str = "the node may have lost keys to a flush, an eviction or a failover; \
     if it keeps evicting, set maxmemory-policy to noeviction, or risk a second holder with \
     --ignore-lost-keys or `Builder::ignore_lost_keys`";
 
 /// What a node's handle knows about whether the node may vote.
 pub(crate) struct Eligibility {
     clock: Clock,
+    is_cluster: bool,
+    /// Identifies the cluster that the latest connection led to.
+    cluster_id: Option<u64>,
     peers: Option<Peers>,
     restart_guard: RestartGuardState,
     pub(crate) marker: MarkerState,
@@ -54,6 +57,8 @@ impl Eligibility {
     pub(crate) fn new(clock: Clock) -> Self {
         Self {
             clock,
+            is_cluster: false,
+            cluster_id: None,
             peers: None,
             restart_guard: RestartGuardState::default(),
             marker: MarkerState::default(),
@@ -64,6 +69,11 @@ impl Eligibility {
             time: None,
             following: None,
         }
+    }
+
+    /// Sets whether the node is a whole cluster.
+    pub(crate) fn with_cluster(self, is_cluster: bool) -> Self {
+        Self { is_cluster, ..self }
     }
 
     pub(crate) fn attach_to_manager(&mut self, peers: &Peers) {
@@ -88,12 +98,38 @@ impl Eligibility {
 
     /// Whether the node's marker is checked with each `INFO`.
     pub(crate) fn checks_marker(&self) -> bool {
-        self.peers.as_ref().is_some_and(Peers::checks_markers)
+        let checks = |peers: &Peers| peers.checks_marker(self.is_cluster);
+        self.peers.as_ref().is_some_and(checks)
+    }
+
+    /// Whether the node is a cluster whose shards are due for their first check.
+    pub(crate) fn has_unchecked_shards(&self) -> bool {
+        self.is_cluster && self.checks_marker() && !self.marker.is_known()
+    }
+
+    /// Returns why some shard grants no locks. The client still asks, because the others may.
+    pub(crate) fn shard_refusal(&self) -> Option<NodeError> {
+        self.marker.shard_refusal(|| self.clock.now())
+    }
+
+    /// Records the cluster of a new connection. Another cluster lacks all keys, however old its
+    /// markers are.
+    pub(crate) fn record_cluster(&mut self, id: u64) {
+        if self
+            .cluster_id
+            .replace(id)
+            .is_some_and(|former| former != id)
+        {
+            let now = self.clock.now();
+            self.restart_guard
+                .record_loss(GuardReason::LostKeys, Duration::ZERO, now);
+            self.check_leases();
+        }
     }
 
     /// Records the result of a check of the marker. A new marker is treated like a new start.
-    pub(crate) fn record_marker(&mut self, checked: Result<Marker, NodeError>) {
-        let age = self.marker.record(checked);
+    pub(crate) fn record_marker(&mut self, checked: Response) {
+        let age = self.marker.record(checked, self.clock.now());
         // The marker reveals a promotion too, so this planted bug must ignore it as well.
         if let Some(age) = age.filter(|_| !planted("fresh-promotion-ignored")) {
             let peers = self.peers.as_ref();
@@ -236,16 +272,18 @@ impl Eligibility {
     }
 
     /// Returns what an operator should change about the node called `name`, which reports `info`.
-    pub(crate) fn problems(&self, name: &str, info: &NodeInfo, is_cluster: bool) -> Vec<String> {
+    pub(crate) fn problems(&self, name: &str, info: &NodeInfo) -> Vec<String> {
         let Some(peers) = &self.peers else {
             return Vec::new();
         };
-        let mut problems = if is_cluster {
-            vec![CLUSTER_WITHOUT_INFO_WARNING.to_owned()]
-        } else {
+        let mut problems = if !self.is_cluster {
             info.problems(peers.limits.max_ttl, self.marker.is_known())
+        } else if peers.uses_marker(true) {
+            Vec::new()
+        } else {
+            vec![UNGUARDED_CLUSTER_WARNING.to_owned()]
         };
-        problems.extend(self.marker.warning().map(str::to_owned));
+        problems.extend_from_slice(&self.marker.warnings().unwrap_or_default());
         let duplicate = peers.duplicate_of(name);
         problems.extend(duplicate.map(|other| Cause::SameServer { other }.to_string()));
         problems.extend(self.missing_permission.as_ref().map(NodeError::to_string));

@@ -13,9 +13,9 @@ const MEMORY_WARNING_PERCENT: u64 = 80;
 pub(crate) const UNVERIFIED_CERTIFICATE_WARNING: &str = "the node's certificate is not checked (#insecure), so any \
     server on the network path can impersonate the node";
 
-/// The warning for a node that is a whole cluster.
-pub(crate) const CLUSTER_WITHOUT_INFO_WARNING: &str = "the shards of a cluster are not asked for INFO, so \
-    restarts cannot be detected; make sure that maxmemory-policy is noeviction on every shard";
+/// The warning for a whole cluster without a restart guard.
+pub(crate) const UNGUARDED_CLUSTER_WARNING: &str = "the restart guard is off, so the shards are \
+    not checked, and a restart, a flush, an eviction or a failover can give a lock two holders";
 
 /// What a server reports about itself. A field is `None` if the server does not report it, which
 /// happens with some Redis-compatible services.
@@ -161,9 +161,7 @@ impl NodeInfo {
 
     /// Returns what to change if the server evicts keys when it is full.
     pub(crate) fn eviction_problem(&self) -> Option<String> {
-        let policy = self.eviction.as_deref()?;
-        (policy != "noeviction")
-            .then(|| format!("maxmemory-policy {policy} can drop locks; use noeviction"))
+        eviction_problem(self.eviction.as_deref()?)
     }
 
     /// Returns a warning if the server is nearly full. The percentage is rounded down to a multiple
@@ -180,4 +178,10 @@ impl NodeInfo {
             )
         })
     }
+}
+
+/// Returns what to change if `policy`, a `maxmemory-policy`, evicts keys.
+pub(super) fn eviction_problem(policy: &str) -> Option<String> {
+    (policy != "noeviction")
+        .then(|| format!("maxmemory-policy {policy} can drop locks; use noeviction"))
 }

@@ -3,24 +3,26 @@
 //!
 //! The script owns the marker (see `lock.lua`). The client only has it checked, remembers its
 //! value, and sends that value with every request that can set a lock key. proofs.md has the rules,
-//! under "Why lost keys are safe".
+//! under "Why lost keys are safe". On a server with hash slots, the script also finds the marker
+//! and enforces the guard, so the client only keeps [its report](super::shards).
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::clock::Moment;
-use crate::error::{FailureKind, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
+use crate::node::{Reply, Response, ShardReport};
 
 /// How often a busy connection has the script compare all facts, which costs the server more than a
 /// lock does. A waiting client polls less often than this, so it compares them in every call.
-const FACT_COMPARISON_INTERVAL: Duration = Duration::from_millis(5);
+pub(super) const FACT_COMPARISON_INTERVAL: Duration = Duration::from_millis(5);
 
 const FORBIDDEN_KEY_WARNING: &str = "the key redlock:fence:marker:… is not permitted, so a flush, \
     an eviction or a failover can give a lock two holders; allow `~redlock:*`";
-const SLOTS_WARNING: &str = "the node has hash slots, so the client cannot detect lost keys, and a \
+const SLOTS_WARNING: &str = "the node has hash slots, and scripts cannot reach its marker, so a \
     flush, an eviction or a failover can give a lock two holders";
-const NO_FACTS_WARNING: &str = "INFO is not permitted in scripts, so an eviction, a failover or a \
+pub(super) const NO_FACTS_WARNING: &str = "INFO is not permitted in scripts, so an eviction, a failover or a \
     restart from a snapshot can give a lock two holders";
 
 /// A node's marker, as a check has found or written it.
@@ -61,26 +63,37 @@ pub(crate) enum Comparison {
 /// What a client knows about one node's marker. It outlives the node's connections.
 #[derive(Default)]
 pub(crate) struct MarkerState {
-    /// The result of the last check that succeeded.
+    /// The result of the last check that succeeded, on a server without hash slots.
     known: Option<Marker>,
+    /// The same on a node with hash slots, and when it arrived.
+    shards: Option<(ShardReport, Moment)>,
     /// Why the latest check failed. The node does not vote until a check succeeds.
     failure: Option<NodeError>,
-    /// The warning for a node that rejects the marker's key, and so votes without a marker.
-    unusable: Option<&'static str>,
+    /// Why the marker cannot reveal every loss of keys, or why the node votes without one.
+    warnings: Option<Arc<[String]>>,
     facts_compared_at: Option<Moment>,
 }
 
 impl MarkerState {
-    /// Records the result of a check. If the marker is new to this client, returns the age that the
-    /// restart guard may count.
-    pub(crate) fn record(&mut self, checked: Result<Marker, NodeError>) -> Option<Duration> {
-        let marker = match checked {
-            Ok(marker) => marker,
-            Err(error) => {
-                self.record_failure(error);
-                return None;
+    /// Records the response to a check. If the marker is new to this client, returns the age that
+    /// the client's restart guard may count.
+    pub(crate) fn record(&mut self, checked: Response, now: Moment) -> Option<Duration> {
+        match checked {
+            Ok(Reply::Marker(marker)) => return self.record_marker(*marker),
+            Ok(Reply::Shards(report)) => {
+                *self = Self {
+                    warnings: Some(Arc::clone(&report.warnings)),
+                    shards: Some((*report, now)),
+                    ..Self::default()
+                };
             }
-        };
+            Ok(other) => self.record_failure(NodeError::new(Cause::Protocol, format!("{other:?}"))),
+            Err(error) => self.record_failure(error),
+        }
+        None
+    }
+
+    fn record_marker(&mut self, marker: Marker) -> Option<Duration> {
         // Trust only the age of the first marker. A later one may be old because it comes from
         // another server, or from a backup.
         let age = match &self.known {
@@ -88,8 +101,10 @@ impl MarkerState {
             Some(known) if known.value != marker.value => Some(Duration::ZERO),
             Some(_) => None,
         };
+        let lacks_facts = marker.policy == EvictionPolicy::Unknown;
         *self = Self {
             known: Some(marker),
+            warnings: lacks_facts.then(|| [NO_FACTS_WARNING.to_owned()].into()),
             ..Self::default()
         };
         age
@@ -105,19 +120,28 @@ impl MarkerState {
             }
         };
         *self = Self {
-            unusable: Some(warning),
+            warnings: Some([warning.to_owned()].into()),
             ..Self::default()
         };
     }
 
     /// Whether the client has seen a marker on this node, and relies on it.
     pub(crate) fn is_known(&self) -> bool {
-        self.known.is_some()
+        self.known.is_some() || self.shards.is_some()
     }
 
-    /// Returns the value of the marker that the client has last seen.
+    /// Returns the value by which the script recognises the marker that the client has last seen.
     pub(crate) fn value(&self) -> Option<Arc<[u8]>> {
-        Some(Arc::clone(&self.known.as_ref()?.value))
+        match &self.shards {
+            Some((report, _)) => report.run_id.clone(),
+            None => Some(Arc::clone(&self.known.as_ref()?.value)),
+        }
+    }
+
+    /// Returns why some shard grants no locks `now`, according to the last check.
+    pub(crate) fn shard_refusal(&self, now: impl FnOnce() -> Moment) -> Option<NodeError> {
+        let (report, checked_at) = self.shards.as_ref()?;
+        report.longest_refusal(now().since(*checked_at))
     }
 
     /// Whether the last check found a marker younger than `time`, on a node that may evict keys.
@@ -152,11 +176,7 @@ impl MarkerState {
         })
     }
 
-    /// Returns a warning if the marker cannot reveal every loss of keys on this node.
-    pub(crate) fn warning(&self) -> Option<&'static str> {
-        match &self.known {
-            Some(known) if known.policy == EvictionPolicy::Unknown => Some(NO_FACTS_WARNING),
-            _ => self.unusable,
-        }
+    pub(crate) fn warnings(&self) -> Option<Arc<[String]>> {
+        self.warnings.clone()
     }
 }

@@ -11,6 +11,8 @@ use tokio::sync::Notify;
 use crate::clock::Clock;
 use crate::failpoint::planted;
 use crate::node::NodeInfo;
+#[cfg(feature = "redis")]
+use crate::node::shards::ShardGuard;
 use crate::protocol::limits::{Limits, MIN_GUARD_FOR_LOST_KEYS};
 use crate::protocol::restart::RestartGuard;
 
@@ -74,15 +76,16 @@ impl Peers {
         }
     }
 
-    /// Whether the restart guard also follows the nodes' markers.
-    pub(crate) fn uses_markers(&self) -> bool {
-        self.guard != RestartGuard::Off && !self.ignores_lost_keys
+    /// Whether the restart guard of a node depends on checks of its marker. On a whole cluster it
+    /// always does, because only the script sees the uptime of a shard.
+    pub(crate) fn uses_marker(&self, is_cluster: bool) -> bool {
+        self.guard != RestartGuard::Off && (is_cluster || !self.ignores_lost_keys)
     }
 
-    /// Whether connections check their node's marker by themselves. An observer has no need to, and
-    /// a check may write.
-    pub(super) fn checks_markers(&self) -> bool {
-        self.uses_markers() && !self.is_observer
+    /// Whether a connection checks its node's marker by itself. An observer has no need to, and a
+    /// check may write.
+    pub(super) fn checks_marker(&self, is_cluster: bool) -> bool {
+        self.uses_marker(is_cluster) && !self.is_observer
     }
 
     /// Notes how many `nodes` the manager has.
@@ -109,6 +112,30 @@ impl Peers {
     pub fn restart_guard_period(&self) -> Option<Duration> {
         let reported = self.longer_max_ttl_of_other_clients().unwrap_or_default();
         self.limits.restart_guard_period(self.guard, reported)
+    }
+
+    /// Returns the restart guard for servers with hash slots, or `None` if it is off.
+    #[cfg(feature = "redis")]
+    pub(super) fn shard_guard(&self) -> Option<ShardGuard> {
+        // A shard learns of other clients' longer leases from their own calls.
+        let own = self
+            .limits
+            .restart_guard_period(self.guard, Duration::ZERO)?;
+        let least = if self.ignores_lost_keys {
+            Duration::ZERO
+        } else {
+            self.min_guard_for_lost_keys()
+        };
+        let length = own.max(least);
+        Some(ShardGuard {
+            length,
+            announced_length: if self.is_observer {
+                length.min(MIN_GUARD_FOR_LOST_KEYS)
+            } else {
+                length
+            },
+            ignores_lost_keys: self.ignores_lost_keys,
+        })
     }
 
     /// Returns the least time for which a node that has lost keys is kept from voting.

@@ -11,6 +11,7 @@ mod grace_period;
 #[cfg(any(feature = "cluster", feature = "sentinel"))]
 mod hosts;
 mod introspect;
+mod only_shard;
 mod permissions;
 mod reply;
 mod scan;
@@ -18,6 +19,7 @@ mod script;
 #[cfg(feature = "sentinel")]
 mod sentinel;
 mod session;
+mod shard;
 mod socket;
 mod threads;
 #[cfg(feature = "tls-no-provider")]
@@ -65,8 +67,8 @@ use crate::rng::Rng;
 /// pattern for that prefix plus `~redlock:*`. Locks work without `+info`, but evictions,
 /// failovers and restarts from a snapshot then go undetected. The node logs a warning in that case.
 ///
-/// A Redis Cluster with a single shard works like a plain server, except that it does not reveal
-/// lost keys, and all the names in one lock must share a hash tag.
+/// A Redis Cluster with a single shard works like a plain server, except that all the names in one
+/// lock must share a hash tag.
 ///
 /// # If your program already uses Redis
 ///
@@ -96,6 +98,8 @@ pub struct RedisNode {
     unmasked_name: String,
     dialer: Arc<Dialer>,
     url_warning: Option<Arc<[Warning]>>,
+    /// Whether the caller's own cluster client routes the calls, so that no shard is guarded.
+    hides_restarts: bool,
     #[cfg(feature = "cluster")]
     cluster: Option<Arc<whole_cluster::Cluster>>,
     #[cfg(feature = "sentinel")]
@@ -250,8 +254,9 @@ impl RedisNode {
     /// The connection must route each command to the right server, as
     /// `redis::cluster_async::ClusterConnection` does, and it must not retry, so set
     /// `ClusterClientBuilder::retries(0)`. You must also turn the restart guard off, because
-    /// restarts cannot be detected. Use `redis` 1.8.3 or newer, because its cluster client can
-    /// stall in older versions.
+    /// it needs the slots of each shard. A restart, a flush or a failover can then give a lock two
+    /// holders. Use `redis` 1.8.3 or newer, because its cluster client can stall in older
+    /// versions.
     ///
     /// The cluster rejects a lock on several names unless they share a hash tag. It also rejects a
     /// name with a stray brace, such as `a}b` or `{}x`, because its counter would land in a
@@ -286,7 +291,7 @@ impl RedisNode {
         let factory = Arc::new(connect);
         let threads = BlockingThreads::new();
         let name = NodeName::plain(name.into());
-        Self::new(name, true, Dialer::new(), move |_, progress| {
+        let node = Self::new(name, true, Dialer::new(), move |_, progress| {
             let connecting = run_factory_on_blocking_thread(&factory, &threads, &progress);
             let routed = |connection: C| {
                 let for_counting = connection.clone();
@@ -301,7 +306,11 @@ impl RedisNode {
                 )
             };
             connecting.map_ok(routed).boxed()
-        })
+        });
+        Self {
+            hides_restarts: true,
+            ..node
+        }
     }
 
     /// Returns a warning that lists the ignored parameters of the node's URL, if there are any.
@@ -341,6 +350,7 @@ impl RedisNode {
             unmasked_name: name.unmasked,
             dialer,
             url_warning: None,
+            hides_restarts: false,
             #[cfg(feature = "cluster")]
             cluster: None,
             #[cfg(feature = "sentinel")]
@@ -418,6 +428,7 @@ impl Node for RedisNode {
         let warnings = warnings.or_else(|| self.sentinels.as_ref()?.warnings());
         NodeStatus {
             is_unverified: self.dialer.skips_certificate_check(),
+            hides_restarts: self.hides_restarts,
             warnings,
             ..self.connection.status()
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::failpoint::planted;
-use crate::node::{Marker, NodeInfo};
+use crate::node::{Marker, NodeInfo, ShardReport};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::Claim;
 
@@ -118,6 +118,8 @@ pub enum Reply {
     Info(Box<NodeInfo>),
     /// The reply to `CheckMarker`.
     Marker(Box<Marker>),
+    /// The reply to `CheckMarker` from a node with hash slots.
+    Shards(Box<ShardReport>),
 }
 
 /// The state of one key on one node.

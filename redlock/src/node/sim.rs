@@ -27,7 +27,7 @@ use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::Connection;
 use crate::node::eligibility::Eligibility;
-use crate::node::{Node, NodeStatus, Peers, Request, Responder, Response, Subscriber};
+use crate::node::{Node, NodeStatus, Peers, Reply, Request, Responder, Response, Subscriber};
 use crate::protocol::fencing::FencingToken;
 
 /// A simulated lock node that runs in your process. Clones are handles to the same node.
@@ -242,7 +242,8 @@ impl DirectHandle {
         }
         if self.eligibility.checks_marker() {
             let marker = server.check_marker(self.eligibility.marker.value().as_deref());
-            self.eligibility.record_marker(Ok(marker));
+            self.eligibility
+                .record_marker(Ok(Reply::Marker(Box::new(marker))));
         }
     }
 

@@ -19,9 +19,10 @@ pub(crate) const MAX_NAME_BYTES: usize = 1024;
 pub(crate) const MAX_KEYS_PER_RESOURCE: usize = 1024;
 /// The key that holds the longest `max_ttl` of any client.
 pub(crate) const MAX_TTL_KEY: &str = "redlock:max_ttl";
-/// The prefixes of the crate's other internal keys: fencing counters, and the marks of writers that
-/// wait for a shared lock.
-const RESERVED_KEY_PREFIXES: [&str; 2] = [COUNTER_KEY_PREFIX, "redlock:wanted:"];
+/// The prefixes of the crate's other internal keys: fencing counters, the marks of writers that
+/// wait for a shared lock, and the markers of shards.
+const RESERVED_KEY_PREFIXES: [&str; 3] =
+    [COUNTER_KEY_PREFIX, "redlock:wanted:", "redlock:marker:{"];
 /// The maximum number of reader claims on one lock key.
 ///
 /// NOTE: `lock.lua` has its own copy of this value and of the next one.
@@ -38,8 +39,11 @@ pub(crate) fn reserved_key_error(key: &str) -> Option<String> {
             .iter()
             .any(|start| key.starts_with(start));
     is_own.then(|| {
-        let [fence, wanted] = RESERVED_KEY_PREFIXES;
-        format!("`{MAX_TTL_KEY}`, `{fence}…` and `{wanted}…` hold fencing tokens and settings, and cannot be locked")
+        let [fence, wanted, marker] = RESERVED_KEY_PREFIXES;
+        format!(
+            "`{MAX_TTL_KEY}`, `{fence}…`, `{wanted}…` and `{marker}…` hold fencing tokens and \
+             settings, and cannot be locked"
+        )
     })
 }
 

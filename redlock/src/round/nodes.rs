@@ -100,7 +100,9 @@ impl Nodes {
     /// Whether a quorum of nodes is connected and votes.
     pub(crate) fn has_voting_quorum(&self) -> bool {
         let votes = |status: &NodeStatus| {
-            status.connection == ConnectionState::Up && status.ineligible.is_none()
+            status.connection == ConnectionState::Up
+                && !status.is_unchecked
+                && status.ineligible.is_none()
         };
         self.statuses().filter(votes).count() >= self.quorum()
     }

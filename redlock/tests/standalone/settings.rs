@@ -157,7 +157,7 @@ async fn reserved_internal_keys_cannot_be_locked() {
 }
 
 #[test]
-fn a_whole_cluster_needs_the_restart_guard_to_be_off() {
+fn the_callers_own_cluster_client_needs_the_restart_guard_to_be_off() {
     let connect = || async {
         redis::cluster::ClusterClient::new(vec!["redis://[::1]"])?
             .get_async_connection()

@@ -22,13 +22,9 @@ fn each_url_of_a_list_becomes_one_node_whose_name_omits_the_credentials() {
 }
 
 #[test]
-fn only_a_cluster_needs_the_restart_guard_to_be_off() {
+fn a_cluster_and_sentinels_accept_the_default_restart_guard() {
     let build = |url| Redlock::builder().nodes([url]).build();
-    let error = build("redis+cluster://a").unwrap_err().to_string();
-    assert!(
-        error.contains("restart_guard(RestartGuard::Off)"),
-        "{error}"
-    );
+    build("redis+cluster://a").unwrap();
     build("redis+sentinel://a/locks").unwrap();
 }
 

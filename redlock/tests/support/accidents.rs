@@ -9,7 +9,8 @@ use tokio::time::sleep;
 use crate::support::topologies::{primary_and_replica, until_replication_shows};
 use crate::support::{NODE_TIMEOUT, SECOND, command};
 
-const KEY: &str = "job";
+/// The lock. In a cluster of three shards, it is on the first.
+pub(crate) const KEY: &str = "{b}job";
 
 /// The client that asks for the lock after the accident.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -26,6 +27,16 @@ impl Rival {
     pub(crate) async fn overlaps(self, url: &str, accident: impl Future<Output = ()>) -> bool {
         let holder = client(url);
         let held = holder.lock(KEY).renew(false).await.unwrap();
+        self.overlaps_with(&held, url, accident).await
+    }
+
+    /// The same for a lease that is already `held`.
+    pub(crate) async fn overlaps_with(
+        self,
+        held: &Guard,
+        url: &str,
+        accident: impl Future<Output = ()>,
+    ) -> bool {
         let rival = client(url);
         let overlaps = async |held: &Guard| {
             let _second = rival.lock(KEY).await.unwrap();
@@ -33,11 +44,11 @@ impl Rival {
         };
         if self == Self::NewProcess {
             accident.await;
-            return overlaps(&held).await;
+            return overlaps(held).await;
         }
         assert!(rival.ready(PATIENCE).await);
         assert!(rival.try_lock(KEY).await.unwrap_err().is_contended());
-        tokio::join!(overlaps(&held), accident).0
+        tokio::join!(overlaps(held), accident).0
     }
 }
 
@@ -227,7 +238,7 @@ pub(crate) async fn set_policy(server: &RedisServer, policy: &str) {
 }
 
 /// Lets `server` evict keys until the lock is among them.
-async fn evict_lock(server: &RedisServer) {
+pub(crate) async fn evict_lock(server: &RedisServer) {
     let left = command(server, &["PTTL", KEY]).await.int();
     eventually(async || {
         server.evict().await.unwrap();

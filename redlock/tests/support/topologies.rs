@@ -1,7 +1,7 @@
 //! Sentinels and clusters for tests.
 
 use rcgen::IsCa;
-use testkit::{Port, RedisCluster, RedisServer, Sentinel, eventually_within};
+use testkit::{Port, RedisCluster, RedisServer, Reply, Sentinel, eventually, eventually_within};
 
 use crate::support::tls::{Certificate, TlsServer};
 use crate::support::users::{rules_of_the_guide, user};
@@ -101,5 +101,34 @@ impl SecureSentinel {
             primary,
             _tls_port: tls_port,
         }
+    }
+}
+
+/// Waits until `replica` has everything that `primary` has now.
+pub(crate) async fn until_replicated(primary: &RedisServer, replica: &RedisServer) {
+    let keys = primary.keys("*").await;
+    eventually(async || {
+        let replicated = replica.keys("*").await;
+        keys.iter().all(|key| replicated.contains(key))
+    })
+    .await;
+}
+
+pub(crate) async fn slot_of(server: &RedisServer, key: &str) -> u16 {
+    let slot = command(server, &["CLUSTER", "KEYSLOT", key]).await;
+    slot.int().unwrap().try_into().unwrap()
+}
+
+/// Moves the slot of each of `keys` from one shard to another, with all of the slot's keys.
+pub(crate) async fn move_slots_of(cluster: &RedisCluster, keys: &[String], from: usize, to: usize) {
+    let source = &cluster.shards()[from];
+    for key in keys {
+        let slot = slot_of(source, key).await;
+        let list = ["CLUSTER", "GETKEYSINSLOT", &slot.to_string(), "100"];
+        let Reply::List(keys) = command(source, &list).await else {
+            panic!("slot {slot} has no list of keys")
+        };
+        let keys = Vec::from_iter(keys.iter().filter_map(Reply::text));
+        cluster.move_slot(slot, &keys, from, to).await;
     }
 }

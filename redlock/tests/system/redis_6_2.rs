@@ -4,6 +4,7 @@ use testkit::RedisServer;
 
 use crate::support::agreement::compare;
 use crate::support::full_node::serves_held_leases_when_full;
+use crate::support::shard_accidents::{Accident, Setup, assert_no_second_holder};
 use crate::support::users::{check_documented_acl_rules, check_restricted_users};
 use crate::support::{assert_works_as_node, command};
 
@@ -42,4 +43,15 @@ async fn on_redis_6_2_restricted_acl_users_can_lock_or_get_a_permission_error() 
 #[tokio::test]
 async fn redis_6_2_out_of_memory_serves_held_leases_and_reports_that_it_is_full() {
     serves_held_leases_when_full(&start().await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_flush_or_failover_of_a_shard_with_redis_6_2_gives_a_second_holder() {
+    // The servers of a cluster do not find each other in containers.
+    let Ok(program) = std::env::var("TESTKIT_REDIS_6_2") else {
+        return;
+    };
+    let accidents = [Accident::Flush, Accident::LossyFailover];
+    let builder = RedisServer::builder().program(program);
+    assert_no_second_holder(builder, Setup::ThreeShards, &accidents).await;
 }

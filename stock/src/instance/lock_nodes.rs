@@ -7,7 +7,7 @@ use crate::store::LockNodes;
 use crate::timing::DEFAULT_LEASE_TTL;
 
 /// Whether the URL's scheme, in lower case, ends with `suffix`.
-pub(super) fn scheme_ends_with(url: &str, suffix: &str) -> bool {
+fn scheme_ends_with(url: &str, suffix: &str) -> bool {
     let scheme = url.split("://").next().unwrap_or_default();
     scheme.to_ascii_lowercase().ends_with(suffix)
 }

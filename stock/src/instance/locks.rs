@@ -6,7 +6,6 @@ use redlock::{Builder, ConfigError, Redlock, RestartGuard, SimNode};
 
 use super::config::{Config, LockSource, Mode};
 use super::local_node::LocalNode;
-use super::lock_nodes::scheme_ends_with;
 use crate::settings::SettingsError;
 use crate::timing::DEFAULT_LEASE_TTL;
 
@@ -132,7 +131,7 @@ fn build_manager(
     for node in local {
         builder = builder.node(node);
     }
-    build_with_restart_guard(builder, &urls, config.restart_guard)
+    build_with_restart_guard(builder, config.restart_guard)
 }
 
 /// Checks that an instance could start with these lock nodes.
@@ -140,21 +139,13 @@ pub(crate) fn check_node_urls(
     urls: &[String],
     restart_guard: RestartGuard,
 ) -> Result<(), SettingsError> {
-    build_with_restart_guard(Redlock::builder().nodes(urls), urls, restart_guard).map(drop)
+    build_with_restart_guard(Redlock::builder().nodes(urls), restart_guard).map(drop)
 }
 
 fn build_with_restart_guard(
     builder: Builder,
-    urls: &[String],
     restart_guard: RestartGuard,
 ) -> Result<Redlock, SettingsError> {
-    // Turn the restart guard off for clusters. Their restarts cannot be detected, so it would never
-    // start. The database keeps the stock correct without it.
-    let are_clusters = !urls.is_empty() && urls.iter().all(|url| scheme_ends_with(url, "+cluster"));
-    let restart_guard = match restart_guard {
-        RestartGuard::MaxTtl if are_clusters => RestartGuard::Off,
-        restart_guard => restart_guard,
-    };
     let built = builder.restart_guard(restart_guard).build();
     built.map_err(node_setting_error)
 }
@@ -166,10 +157,6 @@ fn node_setting_error(error: ConfigError) -> SettingsError {
             let reason = "this server is listed twice, so it would vote twice; list each server \
                 once, even if the URLs have different users or database numbers";
             (second, reason.to_owned())
-        }
-        ConfigError::HiddenRestarts { node } => {
-            let reason = "its restarts cannot be detected; set REDLOCK_RESTART_GUARD=off";
-            (node, reason.to_owned())
         }
         error => return SettingsError::hidden("REDLOCK_NODES", error.to_string()),
     };

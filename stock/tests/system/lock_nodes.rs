@@ -73,21 +73,16 @@ async fn a_sale_survives_a_sentinel_failover_and_a_writer_is_elected_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_redis_cluster_works_as_sole_lock_node_but_mixed_needs_the_restart_guard_off() {
-    let cluster = RedisCluster::start().await.unwrap();
-    let sale = Sale::start(&cluster.url()).await;
-    sale.until_elected().await;
-    sale.assert_each_order_was_sold().await;
-
-    let plain = RedisServer::start().await.unwrap();
-    let nodes = format!("{},{}", cluster.url(), plain.url());
-    let settings = [
-        ("REDLOCK_NODES", &*nodes),
-        ("DATABASE_URL", "sqlite:/nowhere/stock.db"),
-    ];
-    let output = run(&["serve", "--bind", "127.0.0.1:0"], &settings).await;
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(said.contains("set REDLOCK_RESTART_GUARD=off"), "{said}");
+async fn a_redis_cluster_works_as_sole_lock_node_and_next_to_other_kinds() {
+    let (alone, mixed) = tokio::join!(RedisCluster::start(), RedisCluster::start());
+    let (alone, mixed) = (alone.unwrap(), mixed.unwrap());
+    let plain = RedisServer::fleet(2).await.unwrap();
+    let urls = [mixed.url(), plain[0].url(), plain[1].url()];
+    for nodes in [alone.url(), urls.join(",")] {
+        let sale = Sale::start(&nodes).await;
+        sale.until_elected().await;
+        sale.assert_each_order_was_sold().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

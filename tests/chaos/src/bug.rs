@@ -1,7 +1,7 @@
 //! The bugs that can be planted in child processes.
 
 /// Failpoints of `redlock` and `stock`, and a bug of a client that uses another lock library.
-pub const BUGS: [&str; 31] = [
+pub const BUGS: [&str; 32] = [
     "any-cluster-trusted",
     "changes-gaps-forgotten",
     "foreign-writes-blindly",
@@ -31,6 +31,7 @@ pub const BUGS: [&str; 31] = [
     "service-leaks-memory",
     "service-leaks-tasks",
     "service-queue-unbounded",
+    "shard-guard-not-carried",
     "validity-from-reply",
     "writers-leave-no-mark",
 ];

@@ -43,8 +43,8 @@ pub use process::Process;
 pub use program::libfaketime;
 pub use proxy::{Delivery, Direction, Mode, Proxy};
 pub use redis::{
-    MACHINES, RedisBuilder, RedisCluster, RedisServer, Restart, Sentinel, SentinelGroup,
-    shared_redis,
+    ClusterBus, MACHINES, RedisBuilder, RedisCluster, RedisServer, Restart, Sentinel,
+    SentinelGroup, shared_redis,
 };
 pub use resp::{Reply, cli};
 pub use seed::{seed, seeded_rng};

@@ -2,6 +2,7 @@
 
 mod builder;
 mod cluster;
+mod cluster_bus;
 mod machines;
 mod sentinel;
 mod sentinel_group;
@@ -12,6 +13,7 @@ use std::net::SocketAddr;
 
 pub use builder::RedisBuilder;
 pub use cluster::RedisCluster;
+pub use cluster_bus::ClusterBus;
 pub use machines::MACHINES;
 pub use sentinel::Sentinel;
 pub use sentinel_group::SentinelGroup;
@@ -202,6 +204,24 @@ impl RedisServer {
             self.command(&["CONFIG", "SET", name, value]).await?;
         }
         self.command(&["DEL", "filler"]).await.map(drop)
+    }
+
+    /// Disconnects the server's replicas, and lets them connect again only if `is_allowed`.
+    ///
+    /// # Errors
+    ///
+    /// As [`RedisServer::command`].
+    pub async fn allow_replication(&self, is_allowed: bool) -> io::Result<()> {
+        let rules = if is_allowed {
+            ["+psync", "+sync"]
+        } else {
+            ["-psync", "-sync"]
+        };
+        self.command(&[&["ACL", "SETUSER", "default"], &rules[..]].concat())
+            .await?;
+        self.command(&["CLIENT", "KILL", "TYPE", "replica"])
+            .await
+            .map(drop)
     }
 
     /// The keys that match a pattern, sorted.

@@ -169,11 +169,6 @@ impl NodeUrls {
                 format_flag_time(max_ttl),
             ),
             ConfigError::InvalidCertificate { flag, .. } => format!("{flag}: {error}"),
-            ConfigError::HiddenRestarts { node } => format!(
-                "{}: restarts of the shards of `{node}` cannot be detected; to accept that risk, \
-                 pass `--restart-guard off` or set {RESTART_GUARD_VAR}=off",
-                self.source
-            ),
             ConfigError::InvalidNodeTimeout { .. } => {
                 return FatalError::zero_time("--node-timeout");
             }

@@ -129,7 +129,7 @@ impl Attempt<'_> {
         let nodes = &shared.nodes;
         let clusters = || {
             let all = nodes.names().zip(&snapshot.responses).zip(nodes.statuses());
-            all.filter_map(|(node, status)| status.hides_restarts.then_some(node))
+            all.filter_map(|(node, status)| status.is_cluster.then_some(node))
         };
         let own = self.claim.value().as_bytes();
         let has_met_own_key = |response: &Option<Response>| matches!(response, Some(Ok(Reply::Held { value, .. })) if value == own);

@@ -109,7 +109,7 @@ impl TrialLock<'_> {
     async fn pick_key_on_working_shard(&mut self) -> Vec<(usize, NodeFailure)> {
         let nodes = &self.shared.nodes;
         let is_cluster = |node| {
-            nodes.status(node).hides_restarts && matches!(self.outcomes[node], TrialResult::Locked)
+            nodes.status(node).is_cluster && matches!(self.outcomes[node], TrialResult::Locked)
         };
         if !(0..nodes.len()).any(is_cluster) {
             return Vec::new();

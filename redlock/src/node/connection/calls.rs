@@ -46,8 +46,8 @@ impl<A: Send + 'static> InFlightCalls<A> {
         Self::new(ResponseQueue::InOrder(FuturesOrdered::new()))
     }
 
-    /// Creates an empty set whose calls do not wait for each other. Each call times out separately
-    /// after `limit`.
+    /// Creates an empty set whose calls do not wait for each other. Each call in a lane times out
+    /// separately after `limit`. The check of the shards has its own timeouts.
     pub(super) fn in_any_order(limit: Duration) -> Self {
         let responses = FuturesUnordered::new();
         Self::new(ResponseQueue::AnyOrder { responses, limit })
@@ -80,6 +80,7 @@ impl<A: Send + 'static> InFlightCalls<A> {
     pub(super) fn add(&mut self, requests: Vec<PendingRequest>, lane: Option<Lane>, call: Call<A>) {
         self.last_number += 1;
         let number = self.last_number;
+        let is_in_lane = lane.is_some();
         let sent = InFlightCall {
             requests,
             sent_at: Instant::now(),
@@ -90,7 +91,8 @@ impl<A: Send + 'static> InFlightCalls<A> {
         match &mut self.responses {
             ResponseQueue::InOrder(responses) => responses.push_back(poll_once_to_send(call)),
             ResponseQueue::AnyOrder { responses, limit } => {
-                let responding = with_timeout(*limit, call);
+                let limit = if is_in_lane { *limit } else { Duration::MAX };
+                let responding = with_timeout(limit, call);
                 responses.push(Box::pin(async move { (number, responding.await) }));
             }
         }

@@ -71,6 +71,14 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         } else {
             InFlightCalls::in_order()
         };
+        // The handshake of a cluster leaves out the check of its shards, which no lock must wait
+        // for.
+        let is_check_due = state.is_cluster && state.known.lock().eligibility.checks_marker();
+        let until_info = if is_check_due {
+            Duration::ZERO
+        } else {
+            time_until_next_info(state)
+        };
         Self {
             primary: session.primary(),
             session,
@@ -81,7 +89,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             watched_lane: None,
             last_response: now,
             round_trip: None,
-            next_info: now + time_until_next_info(state),
+            next_info: now + until_info,
             replay: Replay::default(),
             postponed: PostponedReleases::new(),
             floor_rechecked_at: None,

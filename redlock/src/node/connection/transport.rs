@@ -10,7 +10,7 @@ use super::progress::ConnectStep;
 use super::{ConnectProgress, HostName, PendingRequest};
 use crate::clock::Clock;
 use crate::error::NodeError;
-use crate::node::marker::{ExpectedMarker, Marker};
+use crate::node::marker::ExpectedMarker;
 use crate::node::primary::Primary;
 use crate::node::{LongCountersReason, NodeInfo, Response};
 use crate::rng::Rng;
@@ -26,8 +26,7 @@ pub(crate) struct Transport<S> {
     pub(crate) clock: Clock,
     /// Randomness for the pauses between attempts to connect.
     pub(crate) rng: Arc<Rng>,
-    /// Whether the node is a whole cluster. It sends no release notices, and its restarts go
-    /// unnoticed.
+    /// Whether the node is a whole cluster. It sends no release notices.
     pub(crate) is_cluster: bool,
 }
 
@@ -97,12 +96,17 @@ pub(crate) trait Session: Send {
 
     /// Returns the result of the marker's check in the last [`handshake`](Self::handshake), if it
     /// had one.
-    fn checked_marker(&self) -> Option<Result<Marker, NodeError>> {
+    fn checked_marker(&self) -> Option<Response> {
         None
     }
 
     /// Returns the Sentinels' view of the server, if the node is behind Sentinels.
     fn primary(&self) -> Option<Primary> {
+        None
+    }
+
+    /// Returns a number that identifies the cluster, if the client can tell clusters apart.
+    fn cluster_id(&self) -> Option<u64> {
         None
     }
 

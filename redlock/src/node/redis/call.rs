@@ -1,17 +1,21 @@
 //! Encodes requests as one call of the script. The head of `lock.lua` describes the encoding.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
-use redis::{Cmd, RedisWrite as _};
+use redis::{Cmd, RedisWrite as _, Value};
 
-use super::script::SCRIPT;
-use crate::node::connection::PendingRequest;
+use super::script::{PLAIN_SCRIPT, Script};
+use crate::node::connection::{Call, PendingRequest};
 use crate::node::marker::{Comparison, ExpectedMarker};
 use crate::node::request::Request;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::{millis_rounded_up, reported_max_ttl_lifetime};
 use crate::protocol::resource::MAX_TTL_KEY;
+
+/// Sends one command over a connection.
+pub(super) type CommandSender = Arc<dyn Fn(Cmd) -> Call<Value> + Send + Sync>;
 
 /// Estimates of a request's size, used to preallocate a command so that it rarely has to grow.
 const ESTIMATED_ARGUMENTS_PER_REQUEST: usize = 5;
@@ -68,9 +72,19 @@ pub(super) enum NoticeMode {
     Omitted,
 }
 
+/// Which servers accept a report of `max_ttl`.
+#[derive(Clone, Copy)]
+pub(super) enum ReportTo {
+    AnyServer,
+    /// A server with hash slots rejects the report. Its `SET` would make that server a used one,
+    /// before the client knows how to check the marker there.
+    ServerWithPlainMarker,
+}
+
 /// Returns the command that runs `requests`, in order. It leaves out the `floor` if no request
 /// needs it. With a `marker` and its key, nothing runs unless the node still has that marker.
 pub(super) fn encode_script_call(
+    script: &Script,
     requests: &[PendingRequest],
     floor: FloorMode,
     notices: NoticeMode,
@@ -87,7 +101,7 @@ pub(super) fn encode_script_call(
     let keys = || requests().flat_map(keys_of);
     let key_count: usize = keys().map(<[String]>::len).sum();
     let own_key_count = floor_keys.len() + usize::from(marker.is_some());
-    let mut command = start_evalsha_command(count, key_count + own_key_count);
+    let mut command = start_evalsha_command(script, count, key_count + own_key_count);
     for key in keys().flatten() {
         command.write_arg(key.as_bytes());
     }
@@ -120,7 +134,7 @@ pub(super) fn encode_script_call(
 /// It also names a key in another slot. A server with hash slots therefore rejects the check, just
 /// as it would reject a lock that carries the marker.
 pub(super) fn check_marker_command(key: &str, known: Option<&[u8]>) -> Cmd {
-    let mut command = start_evalsha_command(1, 2);
+    let mut command = start_evalsha_command(&PLAIN_SCRIPT, 1, 2);
     command.arg(key).arg(PROBE_KEY);
     command.write_arg(&[CODE_NEW_PARAMS]);
     command.write_arg_fmt(FloorMode::Ignored);
@@ -132,9 +146,13 @@ pub(super) fn check_marker_command(key: &str, known: Option<&[u8]>) -> Cmd {
 
 /// Returns the command that reports this client's longest lease to the server. If `max_ttl` is
 /// zero, the command only reads what other clients have reported.
-pub(super) fn report_max_ttl_command(max_ttl: Duration) -> Cmd {
-    let mut command = start_evalsha_command(1, 1);
-    command.arg(MAX_TTL_KEY);
+pub(super) fn report_max_ttl_command(max_ttl: Duration, servers: ReportTo) -> Cmd {
+    let keys = match servers {
+        ReportTo::AnyServer => &[MAX_TTL_KEY][..],
+        ReportTo::ServerWithPlainMarker => &[MAX_TTL_KEY, PROBE_KEY],
+    };
+    let mut command = start_evalsha_command(&PLAIN_SCRIPT, 1, keys.len());
+    command.arg(keys);
     command.write_arg(&[CODE_NEW_PARAMS]);
     command.write_arg_fmt(FloorMode::Ignored);
     command.write_arg_fmt(RequestParams {
@@ -147,18 +165,18 @@ pub(super) fn report_max_ttl_command(max_ttl: Duration) -> Cmd {
 
 /// Returns a call that names the floor's keys but has no requests, so it changes nothing.
 pub(super) fn floor_probe_command() -> Cmd {
-    let mut command = start_evalsha_command(0, FLOOR_KEYS.len());
+    let mut command = start_evalsha_command(&PLAIN_SCRIPT, 0, FLOOR_KEYS.len());
     command.arg(&FLOOR_KEYS[..]).arg("");
     command.write_arg_fmt(FloorMode::Ignored);
     command
 }
 
-fn start_evalsha_command(requests: usize, keys: usize) -> Cmd {
+pub(super) fn start_evalsha_command(script: &Script, requests: usize, keys: usize) -> Cmd {
     let mut command = Cmd::with_capacity(
         (requests + 2) * ESTIMATED_ARGUMENTS_PER_REQUEST,
         (requests + 2) * ESTIMATED_BYTES_PER_REQUEST,
     );
-    command.arg("EVALSHA").arg(SCRIPT.get_hash()).arg(keys);
+    command.arg("EVALSHA").arg(&script.hash).arg(keys);
     command
 }
 

@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use redis::aio::ConnectionLike;
 use redis::{Arg, Cmd, RedisError, RedisResult, Value};
 
-use super::{errors, script};
+use super::errors;
+use super::script::{self, Script};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::CallError;
 use crate::protocol::fencing::hash_tag;
@@ -92,7 +93,7 @@ pub(super) fn is_script_load_command(command: &Cmd) -> bool {
     argument_at(command, 0) == Some("SCRIPT")
 }
 
-fn argument_at(command: &Cmd, index: usize) -> Option<&str> {
+pub(super) fn argument_at(command: &Cmd, index: usize) -> Option<&str> {
     match command.args_iter().nth(index)? {
         Arg::Simple(word) => str::from_utf8(word).ok(),
         _ => None,
@@ -101,7 +102,7 @@ fn argument_at(command: &Cmd, index: usize) -> Option<&str> {
 
 /// Returns the slot of `key`: CRC-16/XMODEM of its hash tag, modulo 16,384
 /// (<https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#key-distribution-model>).
-fn key_slot(key: &str) -> u16 {
+pub(super) fn key_slot(key: &str) -> u16 {
     let mut crc = 0_u16;
     for byte in hash_tag(key).unwrap_or(key).bytes() {
         crc ^= u16::from(byte) << 8;
@@ -124,7 +125,7 @@ async fn load_script_and_retry(
             // Fall back to `SCRIPT LOAD`, because the user may not run `EVAL`. Report a failed load
             // only if the script is still missing: the load may fail on another shard and succeed
             // on this one.
-            let loaded = query(cluster, &script::load_command()).await;
+            let loaded = query(cluster, &Script::called_by(command).load_command()).await;
             let response = query(cluster, command).await;
             if error_code(&response) == Some("NOSCRIPT") {
                 loaded?;

@@ -31,6 +31,7 @@ use super::tls::{self, TlsSettings};
 use crate::error::Cause;
 use crate::node::Peers;
 use crate::node::connection::{ConnectProgress, ConnectStep, HostName};
+use crate::node::shards::ShardGuard;
 
 /// Opens the connections of one node.
 pub(super) struct Dialer {
@@ -77,6 +78,11 @@ impl Dialer {
         peers
             .as_ref()
             .map_or(Duration::ZERO, |peers| peers.limits.node_timeout)
+    }
+
+    /// The manager's restart guard for servers with hash slots. `None` if it is off.
+    pub(super) fn shard_guard(&self) -> Option<ShardGuard> {
+        self.peers.lock().as_ref()?.shard_guard()
     }
 
     /// The length of the manager's restart guard. `None` if it is off.

@@ -195,8 +195,8 @@ fn cause_of_code(code: &str) -> Option<Cause> {
         "DENIED" | "NOAUTH" | "NOPERM" | "WRONGPASS" => Some(Cause::Auth),
         "READONLY" => Some(Cause::Replica),
         "WRONGTYPE" => Some(Cause::WrongType),
-        "ASK" | "BUSY" | "CLUSTERDOWN" | "LOADING" | "MASTERDOWN" | "MISCONF" | "NOREPLICAS"
-        | "OOM" | "TRYAGAIN" => Some(Cause::NotReady),
+        "ASK" | "BUSY" | "CLUSTERDOWN" | "CUTOFF" | "LOADING" | "MASTERDOWN" | "MISCONF"
+        | "NOREPLICAS" | "OOM" | "TRYAGAIN" => Some(Cause::NotReady),
         _ => None,
     }
 }

@@ -138,7 +138,7 @@ end
 -- were never reset. Redis 6.2 counts a reset as plain `config`.
 local function uptime_if_never_ran(command)
   local has_statistics, ran = info_line('commandstats', 'cmdstat_info')
-  local uptime = has_statistics and not ran:find('_' .. command .. ':')
+  local uptime = has_statistics and not ran:find('_' .. command .. ':calls=[1-9]')
     and not ran:find('|resetstat:') and not ran:find('_config:')
     and not info_line('replication', 'master_replid2') and info_line('server', 'uptime_in_seconds')
   -- The limit keeps most of the marker's ttl.
@@ -156,6 +156,12 @@ if comparison == 'marker' or comparison == 'evictions' or comparison == 'facts' 
     return { err = 'STALEMARKER the node may have lost keys' }
   end
 end
+
+-- A server with hash slots has a marker of another form, which shard.lua checks. While that server
+-- may not grant locks, this is a function that replaces the operations which would.
+-- luacheck: push ignore 221
+local restrict
+-- luacheck: pop
 
 -- The floor ---------------------------------------------------------------------------------------
 
@@ -184,7 +190,8 @@ local TIMER_TTL, COUNTER_MARGIN = 50000, 60000
 
 -- `client_time` is nil unless this call uses short counters.
 local client_time, floor_key = #ARGV[2] == 16 and ARGV[2] or nil, KEYS[#KEYS - 1]
-local floor, high_mark = MIN_FLOOR, MIN_FLOOR
+-- No proposal is above MAX_FLOOR, so that one keeps acquires off the fast path.
+local floor, high_mark = restrict and MAX_FLOOR or MIN_FLOOR, MIN_FLOOR
 
 if ARGV[2] ~= '' then
   local timer = KEYS[#KEYS]
@@ -818,7 +825,7 @@ while next_params do
       next_params:match('(%S+) (%d+) (%d+) (%d+) (%d+) (%d)')
     local run, keys, args = operation(name)
     params = {
-      run = run, keys = keys, args = args,
+      run = restrict and restrict(name, run) or run, keys = keys, args = args,
       count = tonumber(count), ttl = ttl, span = span, remember = remember, notify = notify == '1',
     }
     parsed[next_params] = params

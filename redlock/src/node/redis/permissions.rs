@@ -10,8 +10,7 @@
 use futures_util::future::join_all;
 use redis::{Cmd, Value};
 
-use super::call::{self, PROBE_KEY};
-use super::session::CommandSender;
+use super::call::{self, CommandSender, PROBE_KEY};
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{Call, CallError};
 use crate::node::floor::LongCountersReason;

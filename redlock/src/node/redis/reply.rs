@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 use redis::Value;
 
 use super::errors::classify_operation_error;
+use super::shard::replies::{decode_refusal, decode_report};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::PendingRequest;
 use crate::node::marker::EvictionPolicy;
@@ -17,10 +18,14 @@ const IMPLIED_SUCCESS_REPLY: &Value = &Value::Int(1);
 
 /// Decodes the response to one call: a reply to each of `requests`.
 pub(super) fn decode_replies(requests: &[PendingRequest], response: &Value) -> Vec<Response> {
-    if let [only] = requests
-        && matches!(only.request, Request::Info { .. })
-    {
-        return vec![decode_reply(&only.request, response)];
+    if let [only] = requests {
+        match only.request {
+            Request::Info { .. } => {
+                return vec![decode_info(response).map(|info| Reply::Info(Box::new(info)))];
+            }
+            Request::CheckMarker { .. } => return vec![decode_marker_check(response)],
+            _ => {}
+        }
     }
     let Some(values) = split_into_replies(response, requests.len()) else {
         return vec![Err(unexpected_response(response)); requests.len()];
@@ -82,16 +87,19 @@ fn decode_reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
             Ok(Reply::Done)
         }
         (Request::Inspect { .. }, Value::Array(values)) => decode_key_states(values),
-        (Request::CheckMarker { .. }, value) => Ok(Reply::Marker(Box::new(decode_marker(value)?))),
-        (Request::Info { .. }, value) => Ok(Reply::Info(Box::new(decode_info(value)?))),
         (_, value) => Err(unexpected_response(value)),
     }
 }
 
-/// Decodes the response to a call that only checks the marker.
-pub(super) fn decode_marker_check(response: &Value) -> Result<Marker, NodeError> {
+/// Decodes the response to a call that only checks the marker. For shards, the session has made a
+/// map of it.
+pub(super) fn decode_marker_check(response: &Value) -> Response {
+    if let Value::Map(checks) = response {
+        let report = decode_report(checks).ok_or_else(|| unexpected_response(response))?;
+        return Ok(Reply::Shards(Box::new(report)));
+    }
     match split_into_replies(response, 1).as_deref() {
-        Some([reply]) => decode_marker(reply),
+        Some([reply]) => Ok(Reply::Marker(Box::new(decode_marker(reply)?))),
         _ => Err(unexpected_response(response)),
     }
 }
@@ -117,7 +125,10 @@ fn decode_marker(reply: &Value) -> Result<Marker, NodeError> {
 /// Decodes the error of one operation in a call.
 fn decode_operation_error(text: &Value) -> NodeError {
     match text {
-        Value::BulkString(text) => classify_operation_error(&String::from_utf8_lossy(text)),
+        Value::BulkString(text) => {
+            let text = String::from_utf8_lossy(text);
+            decode_refusal(&text).unwrap_or_else(|| classify_operation_error(&text))
+        }
         other => unexpected_response(other),
     }
 }

@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use redis::{Arg, Cmd, Script};
+use redis::{Arg, Cmd};
 
 use crate::protocol::resource::MAX_TTL_KEY;
 
@@ -11,51 +11,93 @@ use crate::protocol::resource::MAX_TTL_KEY;
 /// one of them.
 const SPACED_OPERATORS: [&str; 8] = [", ", " = ", " == ", " ~= ", " + ", " .. ", " < ", " > "];
 
-/// The script without its comments and most of its spaces, because a server accepts at most 16 kB
-/// before the login. Line numbers are preserved.
-static MINIFIED_SOURCE: LazyLock<String> = LazyLock::new(|| {
-    let tighten = |code: String, operator: &&str| code.replace(operator, operator.trim());
-    SPACED_OPERATORS.iter().fold(without_comments(), tighten)
-});
+/// The line of `lock.lua` after which `shard.lua` is inserted.
+const SHARD_INSERTION_POINT: &str = "\nlocal restrict\n";
 
-fn without_comments() -> String {
-    let lines = include_str!("lock.lua").lines().map(str::trim_start);
+/// The script for most calls.
+pub(super) static PLAIN_SCRIPT: LazyLock<Script> =
+    LazyLock::new(|| Script::new(include_str!("lock.lua")));
+
+/// The script that also enforces the restart guard of a shard. It is too long to send before the
+/// server has accepted the login.
+pub(super) static SHARD_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(&shard_source()));
+
+/// A script, with the hash it is called by.
+pub(super) struct Script {
+    /// The source without its comments and most of its spaces, because a server accepts at most
+    /// 16 kB before the login. Line numbers are preserved.
+    minified: String,
+    pub(super) hash: String,
+}
+
+impl Script {
+    fn new(source: &str) -> Self {
+        let tighten = |code: String, operator: &&str| code.replace(operator, operator.trim());
+        let minified = SPACED_OPERATORS
+            .iter()
+            .fold(without_comments(source), tighten);
+        let hash = redis::Script::new(&minified).get_hash().to_owned();
+        Self { minified, hash }
+    }
+
+    /// Returns the script that `evalsha` calls.
+    pub(super) fn called_by(evalsha: &Cmd) -> &'static Self {
+        if Self::is_shard_call(evalsha) {
+            &SHARD_SCRIPT
+        } else {
+            &PLAIN_SCRIPT
+        }
+    }
+
+    /// Whether `command` calls the shard's script.
+    pub(super) fn is_shard_call(command: &Cmd) -> bool {
+        let hash = command.args_iter().nth(1);
+        matches!(hash, Some(Arg::Simple(hash)) if hash == SHARD_SCRIPT.hash.as_bytes())
+    }
+
+    /// Returns the command that loads the script.
+    pub(super) fn load_command(&self) -> Cmd {
+        let mut command = redis::cmd("SCRIPT");
+        command.arg("LOAD").arg(&self.minified);
+        command
+    }
+
+    /// Returns a command that loads the script by running it without requests. Proxies need its key
+    /// to choose a server.
+    pub(super) fn eval_load_command(&self) -> Cmd {
+        let mut command = redis::cmd("EVAL");
+        command.arg(&self.minified).arg(1).arg(MAX_TTL_KEY);
+        // No request codes and no floor, and for a shard a guard that writes nothing.
+        command.arg(&["", "", "", "0", "uptime"]);
+        command
+    }
+}
+
+fn shard_source() -> String {
+    // A checkout may have other line endings.
+    let lock = include_str!("lock.lua").replace("\r\n", "\n");
+    let guard = format!(
+        "{SHARD_INSERTION_POINT}do\n{}end\n",
+        include_str!("shard.lua")
+    );
+    lock.replacen(SHARD_INSERTION_POINT, &guard, 1)
+}
+
+fn without_comments(source: &str) -> String {
+    let lines = source.lines().map(str::trim_start);
     let code = lines.map(|line| if line.starts_with("--") { "" } else { line });
     code.collect::<Vec<_>>().join("\n")
 }
 
-/// The script, with the hash it is called by.
-pub(super) static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(&MINIFIED_SOURCE));
-
 /// The script that applies every operation, for comparisons in benchmarks.
 pub fn script() -> &'static str {
-    &MINIFIED_SOURCE
-}
-
-/// Returns the command that loads the script.
-pub(super) fn load_command() -> Cmd {
-    let mut command = redis::cmd("SCRIPT");
-    command.arg("LOAD").arg(MINIFIED_SOURCE.as_str());
-    command
-}
-
-/// Returns a command that loads the script by running it without requests. Proxies need its key to
-/// choose a server.
-pub(super) fn eval_load_command() -> Cmd {
-    let mut command = redis::cmd("EVAL");
-    command
-        .arg(MINIFIED_SOURCE.as_str())
-        .arg(1)
-        .arg(MAX_TTL_KEY);
-    // No request codes, and no floor.
-    command.arg("").arg("");
-    command
+    &PLAIN_SCRIPT.minified
 }
 
 /// Turns a call by `EVALSHA` into the same call by `EVAL`, which also loads the script.
 pub(super) fn evalsha_to_eval(evalsha: &Cmd) -> Cmd {
     let mut command = redis::cmd("EVAL");
-    command.arg(MINIFIED_SOURCE.as_str());
+    command.arg(&Script::called_by(evalsha).minified);
     for argument in evalsha.args_iter().skip(2) {
         if let Arg::Simple(bytes) = argument {
             command.arg(bytes);
@@ -75,7 +117,7 @@ mod tests {
 
     #[test]
     fn minifying_the_lock_script_changes_none_of_its_strings() {
-        let source = without_comments();
+        let source = without_comments(&shard_source());
         let strings = |code| {
             str::split(code, '\'')
                 .skip(1)
@@ -83,6 +125,6 @@ mod tests {
                 .collect::<Vec<_>>()
         };
         assert!(!source.contains('"'));
-        assert_eq!(strings(script()), strings(&source));
+        assert_eq!(strings(&SHARD_SCRIPT.minified), strings(&source));
     }
 }

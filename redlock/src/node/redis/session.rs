@@ -1,11 +1,13 @@
 //! Implements [`Session`] on top of a connection from the redis crate.
 
+mod handshake;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::TryFutureExt as _;
-use futures_util::future::{OptionFuture, join, join3, join5};
+use futures_util::future::{OptionFuture, join};
 use redis::aio::{ConnectionLike, MultiplexedConnection};
 use redis::{
     AsyncConnectionConfig, Cmd, ConnectionAddr, ConnectionInfo, PushInfo, PushKind, Value,
@@ -15,18 +17,22 @@ use tokio::task::JoinSet;
 use tokio::task::coop::unconstrained;
 
 use super::advice::ServerRole;
-use super::call::{FloorMode, NoticeMode};
+use super::call::{CommandSender, FloorMode, NoticeMode, ReportTo};
 use super::dial::{Dialer, OpenConnection};
 use super::dialect::{Dialect, ProtocolNegotiator};
+use super::only_shard::OnlyShard;
+use super::script::{PLAIN_SCRIPT, SHARD_SCRIPT};
 use super::socket::ResetFlag;
-use super::{call, errors, permissions, reply, script, wrong_server};
+use super::{call, errors, reply, wrong_server};
 use crate::error::{Cause, NodeError};
+use crate::failpoint::planted;
 use crate::node::connection::{
     Call, CallError, CallLimits, CallOptions, ConnectProgress, HandshakeOptions, HostName, Notice,
     PendingRequest, Session, script_lost_error,
 };
 use crate::node::primary::Primary;
-use crate::node::{LongCountersReason, Marker, NodeInfo, Request, Response};
+use crate::node::shards::ShardGuard;
+use crate::node::{LongCountersReason, NodeInfo, Request, Response};
 
 /// The prefix of the channel on which the release of a key is published.
 const RELEASE_CHANNEL_PREFIX: &str = "redlock:released:";
@@ -36,9 +42,6 @@ const MAX_CALLS_IN_FLIGHT: usize = 128;
 /// The maximum number of lock keys in one call. A node runs one script at a time, and handles this
 /// many keys in less than a millisecond.
 const MAX_KEYS_PER_CALL: usize = 256;
-
-/// Sends one command over a connection.
-pub(super) type CommandSender = Arc<dyn Fn(Cmd) -> Call<Value> + Send + Sync>;
 
 /// One connection to a server, or to a whole cluster.
 pub(super) struct RedisSession {
@@ -58,7 +61,10 @@ pub(super) struct RedisSession {
     missing_permission: Option<NodeError>,
     without_floor: Option<LongCountersReason>,
     marker_key: String,
-    checked_marker: Option<Result<Marker, NodeError>>,
+    /// The manager's restart guard, in case a single server turns out to have hash slots.
+    shard_guard: Option<ShardGuard>,
+    shards: Shards,
+    checked_marker: Option<Response>,
     primary: Option<Primary>,
     /// The task that owns the socket, and the one that follows the Sentinels or the shards.
     /// They end when the session is dropped.
@@ -68,6 +74,24 @@ pub(super) struct RedisSession {
     )]
     tasks: JoinSet<()>,
     reset: ResetFlag,
+}
+
+/// The shards whose restart guard the script enforces.
+enum Shards {
+    None,
+    Only(Arc<OnlyShard>),
+    /// The connection adds the guard to each call of the shard's script.
+    #[cfg(feature = "cluster")]
+    Cluster(GuardedCluster),
+}
+
+/// A whole cluster whose shards have a restart guard.
+#[cfg(feature = "cluster")]
+pub(super) struct GuardedCluster {
+    /// Identifies the cluster.
+    pub(super) id: u64,
+    /// Checks every primary, and responds with a map from their addresses to their responses.
+    pub(super) check: Box<dyn Fn() -> Call<Value> + Send + Sync>,
 }
 
 impl RedisSession {
@@ -123,6 +147,8 @@ impl RedisSession {
             missing_permission: None,
             without_floor: None,
             marker_key: call::marker_key(info.redis_settings().db()),
+            shard_guard: dialer.shard_guard(),
+            shards: Shards::None,
             checked_marker: None,
             primary: None,
             tasks: driver,
@@ -161,11 +187,19 @@ impl RedisSession {
             missing_permission: None,
             without_floor: Some(LongCountersReason::Slots),
             marker_key: call::marker_key(0),
+            shard_guard: None,
+            shards: Shards::None,
             checked_marker: None,
             primary: None,
             tasks,
             reset: ResetFlag::default(),
         }
+    }
+
+    /// Makes the calls to a whole `cluster` carry the restart guard.
+    #[cfg(feature = "cluster")]
+    pub(super) fn guard_cluster(&mut self, cluster: GuardedCluster) {
+        self.shards = Shards::Cluster(cluster);
     }
 
     /// Notes that Sentinels have named the server. The task `following` keeps the status of
@@ -249,54 +283,26 @@ impl Session for RedisSession {
 
     async fn handshake(&mut self, options: HandshakeOptions) -> Result<NodeInfo, NodeError> {
         if self.is_cluster_routed {
-            // On a cluster, only check the permissions. `SCRIPT LOAD` would need every shard to be
-            // healthy, so each shard gets the script with its first call instead.
-            self.missing_permission = permissions::probe_required_commands(&self.send).await;
-            return Ok(NodeInfo::withheld());
-        }
-        let (loaded, info) = match self.dialect {
-            Dialect::KeysOnly => {
-                self.send_handshake(script::eval_load_command(), &options)
-                    .await
-            }
-            Dialect::Resp3 | Dialect::Resp2 => {
-                match self.send_handshake(script::load_command(), &options).await {
-                    (loaded, info) if is_lasting_rejection(&loaded) => {
-                        let (evaluated, later_info) = self
-                            .send_handshake(script::eval_load_command(), &options)
-                            .await;
-                        if is_lasting_rejection(&evaluated) {
-                            (loaded, info)
-                        } else {
-                            (evaluated, later_info)
-                        }
-                    }
-                    responses => responses,
-                }
-            }
-        };
-        // Check `INFO` before the result of loading the script. On a Sentinel the load fails, and
-        // only `INFO` tells why.
-        let info = info.map_err(to_node_error)?;
-        if let Some(address) = &self.address {
-            wrong_server::reject_sentinel(&info, address)?;
-        }
-        let info = reply::decode_info(&info)?;
-        match (loaded.map_err(to_node_error), &self.address) {
-            (Ok(_), _) => Ok(info),
-            (Err(error), Some(address)) if info.is_withheld => {
-                Err(wrong_server::with_sentinel_advice(error, address))
-            }
-            (Err(error), _) => Err(error),
+            Ok(self.handshake_with_cluster().await)
+        } else {
+            self.handshake_with_server(&options).await
         }
     }
 
-    fn checked_marker(&self) -> Option<Result<Marker, NodeError>> {
+    fn checked_marker(&self) -> Option<Response> {
         self.checked_marker.clone()
     }
 
     fn primary(&self) -> Option<Primary> {
         self.primary.clone()
+    }
+
+    #[cfg(feature = "cluster")]
+    fn cluster_id(&self) -> Option<u64> {
+        match &self.shards {
+            Shards::Cluster(cluster) => Some(cluster.id),
+            Shards::None | Shards::Only(_) => None,
+        }
     }
 
     fn take_host_name(&mut self) -> Option<HostName> {
@@ -322,25 +328,12 @@ impl Session for RedisSession {
     }
 
     fn call(&mut self, requests: &[PendingRequest], options: CallOptions) -> Call<Value> {
-        let CallOptions { time, marker } = options;
-        let floor = match self.without_floor {
-            Some(_) => FloorMode::Ignored,
-            None => time.map_or(FloorMode::Obeyed, FloorMode::Raised),
-        };
-        // Omit notices if there are several shards. No client subscribes there, and the cluster
-        // would forward each notice to all of its servers.
-        let notices = if self.is_sharded.load(Ordering::Relaxed) {
-            NoticeMode::Omitted
-        } else {
-            NoticeMode::Published
-        };
         match requests.first().map(|pending| &pending.request) {
-            Some(Request::Info { max_ttl }) => self.send_info_and_report_max_ttl(*max_ttl),
-            Some(Request::CheckMarker { known }) => self.send_marker_check(known.as_deref()),
-            _ => {
-                let marker = marker.map(|marker| (self.marker_key.as_str(), marker));
-                (self.send)(call::encode_script_call(requests, floor, notices, marker))
+            Some(Request::Info { max_ttl }) => {
+                self.send_info_and_report_max_ttl(*max_ttl, ReportTo::AnyServer)
             }
+            Some(Request::CheckMarker { known }) => self.send_marker_check(known.as_deref()),
+            _ => self.send_requests(requests, options),
         }
     }
 
@@ -437,60 +430,65 @@ fn to_node_error(error: CallError) -> NodeError {
 }
 
 impl RedisSession {
-    /// Loads the script with `load`, sends `INFO`, checks the marker, and finds out what the user
-    /// may do, all in one round trip. Returns the responses to the first two.
-    async fn send_handshake(
-        &mut self,
-        load: Cmd,
-        options: &HandshakeOptions,
-    ) -> (CallResult, CallResult) {
-        let loading = (self.send)(load);
-        let marker_check = options
-            .checks_marker
-            .then(|| self.send_marker_check(options.known_marker.as_deref()));
-        let asking = self.send_info_and_report_max_ttl(options.max_ttl);
-        // NOTE: check the marker before the report of `max_ttl`, whose `SET` makes the server a
-        // used one.
-        let asking = join(OptionFuture::from(marker_check), asking);
-        let send = Arc::clone(&self.send);
-        let checking = permissions::probe_required_commands(&send);
-        let trying = OptionFuture::from(self.probe_notices());
-        let checking_floor = permissions::probe_floor_keys(&*self.send);
-        let (loaded, (marker, info), missing_permission, publishes, without_floor) =
-            join5(loading, asking, checking, trying, checking_floor).await;
-        self.missing_permission = missing_permission;
-        self.without_floor = without_floor;
-        self.checked_marker =
-            marker.map(|response| reply::decode_marker_check(&response.map_err(to_node_error)?));
-        self.publishes = publishes == Some(true);
-        (loaded, info)
-    }
-
     fn send_marker_check(&self, known: Option<&[u8]>) -> Call<Value> {
-        (self.send)(call::check_marker_command(&self.marker_key, known))
+        match &self.shards {
+            Shards::None => (self.send)(call::check_marker_command(&self.marker_key, known)),
+            Shards::Only(shard) => Arc::clone(shard).check(known),
+            #[cfg(feature = "cluster")]
+            Shards::Cluster(cluster) => (cluster.check)(),
+        }
     }
 
-    /// Checks whether the user may subscribe and publish, using a channel that belongs to no lock.
-    /// Returns `None` if the connection cannot carry notices.
-    fn probe_notices(&mut self) -> Option<impl Future<Output = bool> + Send + use<>> {
-        self.subscriber.as_ref()?;
-        let no_key = [String::new()];
-        let mut publish = redis::cmd("PUBLISH");
-        publish.arg(RELEASE_CHANNEL_PREFIX).arg("");
-        let trying = join3(
-            self.subscribe(&no_key, true),
-            self.subscribe(&no_key, false),
-            (self.send)(publish),
-        );
-        Some(async move {
-            let (subscribed, _, published) = trying.await;
-            !is_lasting_rejection(&subscribed) && !is_lasting_rejection(&published)
-        })
+    /// Sends `requests` with the restart guard of their shard or with the node's marker, if they
+    /// need one.
+    fn send_requests(&self, requests: &[PendingRequest], options: CallOptions) -> Call<Value> {
+        let floor = match self.without_floor {
+            Some(_) => FloorMode::Ignored,
+            None => options.time.map_or(FloorMode::Obeyed, FloorMode::Raised),
+        };
+        // Omit notices if there are several shards. No client subscribes there, and the cluster
+        // would forward each notice to all of its servers.
+        let notices = if self.is_sharded.load(Ordering::Relaxed) {
+            NoticeMode::Omitted
+        } else {
+            NoticeMode::Published
+        };
+        let needs_guard = || {
+            requests
+                .iter()
+                .any(|pending| pending.request.uses_counters())
+                && !planted("shard-guard-not-carried")
+        };
+        let guarded =
+            || call::encode_script_call(&SHARD_SCRIPT, requests, FloorMode::Ignored, notices, None);
+        match &self.shards {
+            Shards::Only(shard) if shard.is_guarded() && needs_guard() => {
+                Arc::clone(shard).send(guarded())
+            }
+            #[cfg(feature = "cluster")]
+            Shards::Cluster(_) if needs_guard() => (self.send)(guarded()),
+            _ => {
+                let marker = options
+                    .marker
+                    .map(|marker| (self.marker_key.as_str(), marker));
+                (self.send)(call::encode_script_call(
+                    &PLAIN_SCRIPT,
+                    requests,
+                    floor,
+                    notices,
+                    marker,
+                ))
+            }
+        }
     }
 
     /// Sends `INFO`, and reports this client's longest lease to the server. The response is a pair.
     /// Each part is nil if the user may not ask, and on a cluster, where any server could respond.
-    fn send_info_and_report_max_ttl(&self, max_ttl: Option<Duration>) -> Call<Value> {
+    fn send_info_and_report_max_ttl(
+        &self,
+        max_ttl: Option<Duration>,
+        servers: ReportTo,
+    ) -> Call<Value> {
         if self.is_cluster_routed() {
             return Box::pin(std::future::ready(Ok(Value::Array(vec![Value::Nil; 2]))));
         }
@@ -499,7 +497,7 @@ impl RedisSession {
             Dialect::Resp3 | Dialect::Resp2 => (self.send)(redis::cmd("INFO")),
         };
         let reporting = OptionFuture::from(
-            max_ttl.map(|max_ttl| (self.send)(call::report_max_ttl_command(max_ttl))),
+            max_ttl.map(|max_ttl| (self.send)(call::report_max_ttl_command(max_ttl, servers))),
         );
         Box::pin(async move {
             let (info, reported) = join(asking, reporting).await;

@@ -3,6 +3,7 @@
 //! We do not use the redis crate's cluster client, because it holds back all requests while it
 //! waits for a frozen host, and does not reload the slots when a server has left the cluster.
 
+mod checks;
 mod discovery;
 mod host;
 mod hosts;
@@ -19,6 +20,7 @@ use futures_util::future::{join_all, select_ok};
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use rand::seq::SliceRandom as _;
+use redis::aio::MultiplexedConnection;
 use redis::{Cmd, RedisError, RedisResult, Value};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -30,9 +32,12 @@ use self::slots::SlotMap;
 use super::cluster;
 use super::dial::Dialer;
 use super::hosts::{Address, HostFailure, combine_failures};
-use super::session::RedisSession;
+use super::script::Script;
+use super::session::{GuardedCluster, RedisSession};
+use super::shard::replies;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{CallError, ConnectProgress, ConnectStep};
+use crate::node::shards::ShardGuard;
 
 /// How long a nearby primary may take to connect before the client carries on without it. Calls to
 /// that primary then fail until it has connected.
@@ -54,6 +59,9 @@ const ANNOUNCED_ADDRESS_ADVICE: &str = "if the server works, the cluster may ann
 struct Router {
     cluster: Arc<Cluster>,
     dialer: Arc<Dialer>,
+    /// The restart guard, which every call of the shard's script carries.
+    guard: Option<ShardGuard>,
+    connected_at: Instant,
     hosts: Hosts,
     /// The server that first reported the slots. It receives the commands that belong to no shard.
     home: Arc<Host>,
@@ -83,6 +91,8 @@ pub(super) async fn connect(
     let (hosts, EntryPoint { home, slots }) = cluster.discover(&dialer, progress).await?;
     let router = Arc::new(Router {
         cluster,
+        guard: dialer.shard_guard(),
+        connected_at: Instant::now(),
         dialer,
         hosts,
         home,
@@ -90,11 +100,19 @@ pub(super) async fn connect(
         last_reload: tokio::sync::Mutex::new(None),
     });
     router.connect_to_primaries(started_at, progress).await?;
-    let for_upkeep = Arc::clone(&router);
-    Ok(RedisSession::with_cluster_routing(
-        move |command| Box::pin(Arc::clone(&router).send(command)),
+    let (for_calls, for_upkeep) = (Arc::clone(&router), Arc::clone(&router));
+    let mut session = RedisSession::with_cluster_routing(
+        move |command| Box::pin(Arc::clone(&for_calls).send(command)),
         |is_sharded| for_upkeep.refresh_node_ids_periodically(is_sharded),
-    ))
+    );
+    if let Some(guard) = router.guard {
+        let cluster = GuardedCluster {
+            id: router.hosts.identity().id,
+            check: Box::new(move || Box::pin(Arc::clone(&router).check_primaries(guard))),
+        };
+        session.guard_cluster(cluster);
+    }
+    Ok(session)
 }
 
 impl Router {
@@ -169,16 +187,15 @@ impl Router {
     async fn send_to_shard(&self, slot: u16, command: &Cmd) -> SendResult {
         let first = self.slot_owner_or_home(slot);
         let attempt = self.send_to_host(&first, command).await;
-        if matches!(attempt, Ok(Ok(_))) {
+        if matches!(&attempt, Ok(Ok(response)) if !replies::has_found_no_copy(response)) {
             return attempt;
         }
         // Box this rare case, so that it does not enlarge the future of every call.
         Box::pin(self.reroute(slot, command, first, attempt)).await
     }
 
-    /// If `attempt` failed with `MOVED` or `CLUSTERDOWN`, or was rejected without running, reloads
-    /// the slots and sends `command` again if its slot has moved. Returns any other result
-    /// unchanged.
+    /// If `attempt` did not run, reloads the slots, and sends `command` again if its slot or the
+    /// shard's marker may have moved. Returns any other result unchanged.
     async fn reroute(
         &self,
         slot: u16,
@@ -197,12 +214,16 @@ impl Router {
                 self.slots.lock().assign(slot, target);
                 reload
             }
-            Ok(Err(error)) if error.code() == Some("CLUSTERDOWN") => self.reload_slots(None).await,
+            Ok(Err(error)) if matches!(error.code(), Some("CLUSTERDOWN" | "CUTOFF")) => {
+                self.reload_slots(None).await
+            }
+            Ok(Ok(_without_marker)) => self.reload_slots(Some(&first)).await,
             Err(CallError::Rejected(_)) => self.reload_slots(None).await,
             _ => return attempt,
         };
         let second = self.slot_owner_or_home(slot);
         match attempt {
+            Ok(Ok(_without_marker)) => self.send_to_host(&second, command).await,
             _ if !Arc::ptr_eq(&first, &second) => self.send_to_host(&second, command).await,
             // The whole cluster may have been replaced. Report the shard as silent, which makes the
             // worker reconnect from the URL.
@@ -236,8 +257,16 @@ impl Router {
             .connection_within(PRIMARY_CONNECT_TIMEOUT.max(self.dialer.node_timeout()))
             .await
         {
-            Some(Ok(mut connection)) => {
-                Ok(cluster::send_loading_script_if_missing(&mut connection, command).await)
+            Some(Ok(connection)) => {
+                let closings = host.closings();
+                match self.send_with_guard(host, connection, command).await {
+                    // Only this shard has failed, so the connections to the others stay in use.
+                    Err(error) if error.is_io_error() && host.closings() != closings => {
+                        let error = NodeError::new(Cause::Timeout, "it does not respond");
+                        Err(CallError::Silent(unreachable(error)))
+                    }
+                    response => Ok(response),
+                }
             }
             Some(Err(error)) => Err(CallError::Rejected(unreachable(error))),
             None => {
@@ -245,6 +274,28 @@ impl Router {
                 Err(CallError::Silent(unreachable(error)))
             }
         }
+    }
+
+    /// Sends `command` over the `connection` to `host`, with the restart guard if its script has
+    /// one.
+    async fn send_with_guard(
+        &self,
+        host: &Host,
+        mut connection: MultiplexedConnection,
+        command: &Cmd,
+    ) -> RedisResult<Value> {
+        if let Some(guard) = self.guard
+            && Script::is_shard_call(command)
+            && let Some(slot) = cluster::slot_of(command)
+        {
+            let tags = self.slots.lock().tags_of_owner(slot);
+            let mut command = command.clone();
+            let call = host.shard.add_guard(&mut command, guard, tags);
+            let response = cluster::send_loading_script_if_missing(&mut connection, &command).await;
+            host.shard.note_response(call, response.as_ref().ok());
+            return response;
+        }
+        cluster::send_loading_script_if_missing(&mut connection, command).await
     }
 
     /// Reloads the slot map after an error, unless it has just been reloaded.

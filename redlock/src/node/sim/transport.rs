@@ -195,8 +195,9 @@ impl Session for SimSession {
         Ok(server.info(options.max_ttl, clock))
     }
 
-    fn checked_marker(&self) -> Option<Result<Marker, NodeError>> {
-        self.checked_marker.clone().map(Ok)
+    fn checked_marker(&self) -> Option<Response> {
+        let marker = self.checked_marker.clone()?;
+        Some(Ok(Reply::Marker(Box::new(marker))))
     }
 
     fn call(&mut self, requests: &[PendingRequest], options: CallOptions) -> Call<Vec<Response>> {

@@ -1,7 +1,9 @@
 //! A Redis Cluster whose shards hang, die and move.
 
+mod accidents;
 mod addresses;
 mod errors;
+mod guard;
 mod maintenance;
 mod replaced;
 

@@ -48,11 +48,6 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
             ],
         ),
         (
-            &["preflight"],
-            ("REDLOCK_NODES", "redis+cluster://127.0.0.1:1,127.0.0.1:2"),
-            &["--restart-guard off", "REDLOCK_RESTART_GUARD=off"],
-        ),
-        (
             &["preflight", "--nodes", "redis://127.0.0.1:1"],
             ("REDLOCK_KEY_PREFIX", "redlock:fence:"),
             &["REDLOCK_KEY_PREFIX", "redlock:fence:"],

@@ -1,4 +1,4 @@
-//! The planned maintenance of a cluster, and a frozen host.
+//! The planned maintenance of a cluster, a frozen host, and a shard that loses its keys.
 
 mod members;
 
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use futures_util::future::BoxFuture;
-use testkit::{RedisCluster, RedisServer};
+use testkit::{RedisCluster, RedisServer, Restart};
 
 pub(crate) use self::members::Members;
 use self::members::{run, shows};
@@ -27,6 +27,12 @@ pub(crate) enum Maintenance {
     GiveUpAddress(Arc<RedisServer>),
     /// This server hangs (SIGSTOP), too briefly for a failover.
     Freeze(Arc<RedisServer>),
+    /// The slot's primary restarts without its data, too quickly for a failover.
+    Restart,
+    /// The slot's primary runs `FLUSHALL`.
+    Flush,
+    /// The slot's replica gets no data while the fault lasts, and then takes over by `FORCE`.
+    LossyFailover,
 }
 
 /// A fault of a cluster.
@@ -39,16 +45,25 @@ pub(crate) struct ClusterFault {
 }
 
 impl ClusterFault {
-    async fn fail_over(&self) -> anyhow::Result<()> {
+    /// Lets the replica take over with `command`, whether or not it has the primary's data.
+    async fn fail_over(&self, command: &str) -> anyhow::Result<()> {
         let members = &self.members;
         let old = members.owner(self.slot).await?;
-        let follows_old = format!("master_port:{}\r\nmaster_link_status:up", old.port());
+        let follows_old = format!("master_port:{}\r\n", old.port());
         let new = members.showing(&follows_old).await.pop();
         let new = new.context("the primary has no replica")?;
-        run(&new, "CLUSTER FAILOVER").await?;
+        run(&new, command).await?;
         members.until_owned(self.slot, &new).await?;
         let follows = || shows(&old, "INFO replication", "master_link_status:up");
-        until("the old primary is a replica", follows).await
+        until("the old primary is a replica", follows).await?;
+        Ok(old.allow_replication(true).await?)
+    }
+
+    async fn restart(&self) -> anyhow::Result<()> {
+        let primary = self.members.owner(self.slot).await?;
+        primary.restart(Restart::Empty).await?;
+        let has_replica = || shows(&primary, "INFO replication", "state=online");
+        until("the restarted primary has its replica", has_replica).await
     }
 }
 
@@ -61,6 +76,9 @@ impl Fault for ClusterFault {
             Maintenance::Leave(_) => "a shard leaves".to_owned(),
             Maintenance::GiveUpAddress(_) => "another cluster gets a shard's address".to_owned(),
             Maintenance::Freeze(server) => format!("host {} hung", server.port()),
+            Maintenance::Restart => "a shard restarts empty".to_owned(),
+            Maintenance::Flush => "a shard is flushed".to_owned(),
+            Maintenance::LossyFailover => "a lagging replica takes over".to_owned(),
         }
     }
 
@@ -68,7 +86,7 @@ impl Fault for ClusterFault {
         let Self { members, slot, .. } = self;
         Box::pin(async move {
             match &self.maintenance {
-                Maintenance::Failover => self.fail_over().await,
+                Maintenance::Failover => self.fail_over("CLUSTER FAILOVER").await,
                 Maintenance::Move(target)
                 | Maintenance::Leave(target)
                 | Maintenance::GiveUpAddress(target) => members.begin_move(*slot, target).await,
@@ -77,6 +95,13 @@ impl Fault for ClusterFault {
                     members.begin_move(*slot, &members.guest).await
                 }
                 Maintenance::Freeze(server) => Ok(server.pause().await?),
+                Maintenance::Restart => self.restart().await,
+                Maintenance::Flush => run(&*members.owner(*slot).await?, "FLUSHALL")
+                    .await
+                    .map(drop),
+                Maintenance::LossyFailover => {
+                    Ok(members.owner(*slot).await?.allow_replication(false).await?)
+                }
             }
         })
     }
@@ -85,7 +110,8 @@ impl Fault for ClusterFault {
         let Self { members, slot, .. } = self;
         Box::pin(async move {
             match &self.maintenance {
-                Maintenance::Failover => Ok(()),
+                Maintenance::Failover | Maintenance::Restart | Maintenance::Flush => Ok(()),
+                Maintenance::LossyFailover => self.fail_over("CLUSTER FAILOVER FORCE").await,
                 Maintenance::Move(target) => members.finish_move(*slot, target).await,
                 Maintenance::Join => members.finish_move(*slot, &members.guest).await,
                 Maintenance::Leave(target) => {

@@ -69,6 +69,16 @@ async fn chaos_catches_a_client_that_trusts_any_cluster_at_a_known_address() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn chaos_catches_locks_that_do_not_carry_their_shards_guard() {
+    caught(
+        "shard-guard-not-carried",
+        "lock-cluster",
+        "no two valid guards",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn chaos_catches_a_handover_that_reuses_a_fencing_token() {
     caught("hand-over-repeats-token", "lock-hung", "tokens grow").await;
 }

@@ -69,8 +69,21 @@ impl RedisCluster {
     ///
     /// As [`RedisServer::start`].
     pub async fn of_one_shard() -> Result<Self, StartError> {
+        Self::of_one_shard_with(RedisServer::builder()).await
+    }
+
+    /// The same with the settings of `builder`.
+    ///
+    /// # Errors
+    ///
+    /// As [`RedisServer::start`].
+    pub async fn of_one_shard_with(builder: RedisBuilder) -> Result<Self, StartError> {
         let all_slots = 0..=16383;
-        Self::empty().with_shards(&[all_slots]).await
+        let cluster = Self {
+            builder,
+            ..Self::empty()
+        };
+        cluster.with_shards(&[all_slots]).await
     }
 
     /// Starts a cluster whose only server has all slots.
@@ -164,6 +177,24 @@ impl RedisCluster {
         run(&replica, &format!("CLUSTER REPLICATE {primary}")).await;
         until_shown(&replica, "INFO replication", "master_link_status:up").await;
         Ok(replica)
+    }
+
+    /// Starts a primary without slots, and returns its number once it and the others know each
+    /// other.
+    ///
+    /// # Errors
+    ///
+    /// As [`RedisServer::start`].
+    pub async fn add_shard(&mut self) -> Result<usize, StartError> {
+        let shard = self.add_server().await?;
+        until_shown(&shard, "CLUSTER INFO", "cluster_slots_ok:16384").await;
+        until_shown(&shard, "CLUSTER INFO", "cluster_state:ok").await;
+        let id = run(&shard, "CLUSTER MYID").await;
+        for other in &self.shards {
+            until_shown(other, "CLUSTER NODES", &id).await;
+        }
+        self.shards.push(shard);
+        Ok(self.shards.len() - 1)
     }
 
     /// Moves `slot` with its `keys` from shard number `from` to shard number `to`, as a resharding

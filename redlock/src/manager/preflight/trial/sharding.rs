@@ -39,7 +39,7 @@ impl TrialLock<'_> {
                 TrialResult::Failed(failure) => failure.cause == Cause::Timeout,
                 _ => false,
             };
-            let is_whole_cluster = nodes.status(node).hides_restarts;
+            let is_whole_cluster = nodes.status(node).is_cluster;
             if is_whole_cluster || !is_suspect {
                 return None;
             }

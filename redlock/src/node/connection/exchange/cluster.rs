@@ -26,7 +26,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         let mut idle = Vec::new();
         for pending in ready {
             match pending.request {
-                Request::Info { .. } => self.send_call(vec![pending]),
+                Request::Info { .. } | Request::CheckMarker { .. } => self.send_call(vec![pending]),
                 _ => idle.extend(self.lanes.enqueue(pending)),
             }
         }

@@ -10,7 +10,7 @@ use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
 use crate::node::connection::calls::InFlightCall;
 use crate::node::connection::{CallError, PendingRequest, Session};
-use crate::node::{Marker, Reply, Request, Role};
+use crate::node::{Reply, Request, Response, Role};
 
 /// The minimum time between two checks of the floor's keys that are triggered by the rejection of a
 /// single request. A check holds up the connection, and the forbidden key is usually the request's
@@ -26,8 +26,8 @@ impl<S: Session + 'static> Exchange<'_, S> {
         if let Some(lane) = call.lane.take() {
             return self.handle_lane_response(lane, call, response);
         }
-        // Record the response time, except on a cluster. There, only `INFO` and subscriptions get
-        // this far, and the session completes them without asking a server.
+        // Record the response time, except on a cluster. There, only `INFO`, subscriptions and the
+        // check of the shards get this far, and their times say nothing about a lock's.
         if !self.state.is_cluster {
             self.note_response(&call);
         }
@@ -198,7 +198,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
                         .is_subscribed_to_exactly(keys),
                 );
             }
-            Reply::Marker(marker) => self.record_marker(Ok(Marker::clone(marker))),
+            reply @ (Reply::Marker(_) | Reply::Shards(_)) => self.record_marker(Ok(reply.clone())),
             Reply::Info(info) => {
                 self.state.record_info(info);
                 // End the connection if the server is a replica, because after a failover a new
@@ -216,7 +216,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         result
     }
 
-    fn record_marker(&mut self, checked: Result<Marker, NodeError>) {
+    fn record_marker(&mut self, checked: Response) {
         self.state.known.lock().eligibility.record_marker(checked);
         self.reschedule_info();
     }

@@ -17,9 +17,10 @@ use crate::clock::{Clock, Moment};
 use crate::failpoint::planted;
 use crate::node::connection::{Call, CallError};
 use crate::node::primary::{CONFIRMATION_TTL, Primary, PrimaryStatus};
+use crate::node::redis::call::CommandSender;
 use crate::node::redis::grace_period::{CLIENT_PAUSE_THRESHOLD, TIME_CHECK_INTERVAL};
 use crate::node::redis::introspect;
-use crate::node::redis::session::{CommandSender, is_lasting_rejection};
+use crate::node::redis::session::is_lasting_rejection;
 
 /// Tracks the Sentinels' votes for the server of one connection.
 pub(super) struct VoteTracker {

@@ -2,6 +2,7 @@
 //! It is only usable if the server belongs to the client's cluster.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -18,6 +19,7 @@ use crate::node::connection::ConnectProgress;
 use crate::node::redis::advice::ServerRole;
 use crate::node::redis::dial::{Dialer, OpenConnection};
 use crate::node::redis::hosts::Address;
+use crate::node::redis::shard::Shard;
 use crate::node::redis::{cluster, errors, session};
 
 /// The minimum time between two attempts to connect.
@@ -33,6 +35,9 @@ type AttemptResult = Option<Result<MultiplexedConnection, NodeError>>;
 pub(super) struct Host {
     connector: Connector,
     attempt: Mutex<Option<ConnectAttempt>>,
+    /// How often the client has closed the connection because the server did not respond.
+    closings: AtomicU64,
+    pub(super) shard: Shard,
 }
 
 /// How to reach a server, and which cluster it must belong to.
@@ -64,6 +69,8 @@ impl Host {
                 identity,
             },
             attempt: Mutex::new(None),
+            closings: AtomicU64::new(0),
+            shard: Shard::default(),
         })
     }
 
@@ -106,6 +113,7 @@ impl Host {
                 && attempt.started_at.elapsed() >= MIN_RECONNECT_INTERVAL
         });
         let attempt = attempt.get_or_insert_with(|| {
+            self.shard.forget_comparison();
             let (sender, state) = watch::channel(None);
             let mut task = JoinSet::new();
             task.spawn(self.connector.clone().run_connection(sender));
@@ -116,6 +124,18 @@ impl Host {
             }
         });
         (attempt.started_at, attempt.state.clone())
+    }
+
+    /// Closes the connection, unless it is still being opened. Calls in flight fail.
+    pub(super) fn close(&self) {
+        let is_open = |attempt: &mut ConnectAttempt| matches!(*attempt.state.borrow(), Some(Ok(_)));
+        if self.attempt.lock().take_if(is_open).is_some() {
+            self.closings.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    pub(super) fn closings(&self) -> u64 {
+        self.closings.load(Ordering::Relaxed)
     }
 
     /// Asks the server for its cluster's slot map. If the server belongs to another cluster or to

@@ -17,8 +17,9 @@ const FOREIGN_SERVER_MESSAGE: &str = "the server lists none of the primaries tha
 
 /// The servers of one cluster, according to the last `CLUSTER SLOTS` answer that passed the check.
 /// The first answer always passes.
-#[derive(Default)]
 pub(super) struct ClusterIdentity {
+    /// A random number, by which a client notices that it has moved to another cluster.
+    pub(super) id: u64,
     known: Mutex<KnownServers>,
     /// Notified whenever an answer comes from another cluster.
     foreign_responses: Notify,
@@ -31,6 +32,16 @@ struct KnownServers {
     seen_at: Option<Moment>,
 }
 
+impl Default for ClusterIdentity {
+    fn default() -> Self {
+        Self {
+            id: rand::random(),
+            known: Mutex::default(),
+            foreign_responses: Notify::new(),
+        }
+    }
+}
+
 impl ClusterIdentity {
     /// Waits until an answer has come from another cluster since the last call.
     pub(super) async fn wait_for_foreign_response(&self) {
@@ -41,7 +52,7 @@ impl ClusterIdentity {
     pub(super) fn detached_copy(&self) -> Self {
         Self {
             known: Mutex::new(self.known.lock().clone()),
-            foreign_responses: Notify::new(),
+            ..Self::default()
         }
     }
 

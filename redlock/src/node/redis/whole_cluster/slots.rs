@@ -1,12 +1,14 @@
 //! The map from hash slots to servers, as reported by `CLUSTER SLOTS`.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use redis::{FromRedisValue as _, Value};
 
 use crate::error::{Cause, NodeError};
 use crate::node::redis::cluster::SLOT_COUNT;
 use crate::node::redis::hosts::Address;
+use crate::node::redis::shard::Tags;
 
 const NO_SLOTS_MESSAGE: &str = "the server reports no slots, so it may have left the cluster";
 pub(super) const NO_HOST_NAME_MESSAGE: &str = "a primary announces no host name; with \
@@ -19,6 +21,8 @@ pub(super) struct SlotMap {
     /// For each slot, the index of its primary in `members`.
     owners: Vec<Option<usize>>,
     ids: NodeIds,
+    /// The tags that have been computed so far, by the entry in `owners`.
+    tags: HashMap<Option<usize>, Arc<Tags>>,
 }
 
 /// The node ids of a cluster's servers. Some proxies do not report any.
@@ -45,6 +49,7 @@ impl SlotMap {
             members: Vec::new(),
             owners: vec![None; SLOT_COUNT.into()],
             ids: NodeIds::default(),
+            tags: HashMap::new(),
         };
         for range in response.as_sequence()? {
             let [first, last, primary, replicas @ ..] = range.as_sequence()? else {
@@ -96,6 +101,21 @@ impl SlotMap {
 
     pub(super) fn assign(&mut self, slot: u16, primary: Address) {
         self.owners[usize::from(slot)] = Some(self.find_or_add_member(primary));
+        self.tags.clear();
+    }
+
+    /// Returns the tags of the shard that owns `slot`.
+    pub(super) fn tags_of_owner(&mut self, slot: u16) -> Arc<Tags> {
+        let owner_of = |slot: u16| self.owners[usize::from(slot)];
+        let owner = owner_of(slot);
+        let compute = || Tags::of_shard(|slot| owner_of(slot) == owner);
+        Arc::clone(self.tags.entry(owner).or_insert_with(compute))
+    }
+
+    /// Returns the tags of `primary`, or `None` if it has no slots.
+    pub(super) fn tags_of(&mut self, primary: &Address) -> Option<Arc<Tags>> {
+        let slot = (0..SLOT_COUNT).find(|slot| self.owner(*slot) == Some(primary))?;
+        Some(self.tags_of_owner(slot))
     }
 
     /// Returns the index of `address` among the members, and adds it if it is new.

@@ -240,7 +240,7 @@ pub(super) fn all() -> Vec<Scenario> {
         },
         Scenario {
             name: "lock-cluster",
-            about: "a cluster has planned failovers, moves slots, gains and loses a shard whose address is reused, and has a frozen host",
+            about: "a cluster's shards restart, are flushed, fail over with and without a loss, or freeze; slots move, and a shard joins and leaves an address that is reused",
             length: Duration::from_secs(15),
             holds: TOPOLOGY,
             stage: Stage::Topology(Topology::Cluster),

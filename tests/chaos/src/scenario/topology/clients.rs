@@ -57,11 +57,7 @@ pub(super) struct Clients {
 impl Clients {
     /// Starts the clients of all `places`. Returns when the residents have had their first
     /// lock.
-    pub(super) async fn start(
-        round: &Round<'_>,
-        places: &[Place],
-        quarantine: bool,
-    ) -> anyhow::Result<Self> {
+    pub(super) async fn start(round: &Round<'_>, places: &[Place]) -> anyhow::Result<Self> {
         let Round {
             settings, record, ..
         } = *round;
@@ -76,7 +72,7 @@ impl Clients {
             ttl_ms: u64::try_from(TTL.as_millis()).unwrap_or(u64::MAX),
             node_timeout_ms: 100,
             pause_ms: 100,
-            quarantine,
+            quarantine: true,
             warms_up: true,
             habits: HOLDING,
             bug: settings.bug.clone(),

@@ -1,5 +1,5 @@
-//! `lock-cluster`: three shards with a replica each, under planned maintenance. The address of a
-//! shard that has left passes to another cluster.
+//! `lock-cluster`: three shards with a replica each, under planned maintenance and accidents. The
+//! address of a shard that has left passes to another cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +16,9 @@ use crate::faults::cluster::{ClusterFault, Maintenance, Members};
 use crate::plan;
 use crate::scenario::locks::keys;
 
+/// The number of places, each with a resident and a new process.
+const PLACES: usize = 3;
+
 /// The kinds of episodes.
 #[derive(Clone, Copy)]
 enum Kind {
@@ -25,6 +28,9 @@ enum Kind {
     Leave,
     GiveUpAddress,
     Freeze,
+    Restart,
+    Flush,
+    LossyFailover,
 }
 
 /// Runs series of one episode of each kind, until the time is over. All episodes of a series
@@ -36,17 +42,20 @@ pub(super) async fn run(mut round: Round<'_>) -> anyhow::Result<()> {
         resident: format!("{},{}", members.url, members.guest.addr()),
         newcomers: members.url.clone(),
     };
-    let clients = Clients::start(&round, &[place.clone(), place], false).await?;
+    let clients = Clients::start(&round, &vec![place; PLACES]).await?;
     let end = Instant::now() + round.length;
     while Instant::now() < end {
         let key = keys(KEYS).choose(&mut round.rng).cloned();
         let slot = members.slot_of(&key.context("no key")?).await?;
-        let mut series: [&[Kind]; 5] = [
+        let mut series: [&[Kind]; 8] = [
             &[Kind::Failover],
             &[Kind::Move],
             &[Kind::Join, Kind::Leave],
             &[Kind::Join, Kind::GiveUpAddress],
             &[Kind::Freeze],
+            &[Kind::Restart],
+            &[Kind::Flush],
+            &[Kind::LossyFailover],
         ];
         series.shuffle(&mut round.rng);
         for kind in series.concat() {
@@ -89,6 +98,9 @@ async fn episode(
             0..=300,
         ),
         Kind::Freeze => (Maintenance::Freeze(any_of(&members.servers)?), 500..=3_500),
+        Kind::Restart => (Maintenance::Restart, 0..=0),
+        Kind::Flush => (Maintenance::Flush, 0..=0),
+        Kind::LossyFailover => (Maintenance::LossyFailover, 500..=2_000),
     };
     let fault = ClusterFault {
         members: Arc::clone(members),

@@ -70,7 +70,7 @@ pub(super) async fn run(mut round: Round<'_>) -> anyhow::Result<()> {
         newcomers: group.url_on(machine),
     };
     let places: Vec<_> = (0..MACHINES).map(place).collect();
-    let clients = Clients::start(&round, &places, true).await?;
+    let clients = Clients::start(&round, &places).await?;
     let end = Instant::now() + round.length;
     let mut primary = recovered(&group).await?;
     let mut changes = 0;

@@ -117,14 +117,10 @@ impl Redlock {
         }))
     }
 
-    /// Returns how long the restart guard lasts after lost keys, or `None` if it is off.
-    pub fn guard_for_lost_keys(&self) -> Option<Duration> {
-        let peers = &self.shared.peers;
-        Some(
-            peers
-                .restart_guard_period()?
-                .max(peers.min_guard_for_lost_keys()),
-        )
+    /// Returns how long the restart guard lasts after lost keys, unless other clients prolong it.
+    /// Returns `None` if it is off.
+    pub fn own_guard_for_lost_keys(&self) -> Option<Duration> {
+        self.shared.peers.own_guard_for_lost_keys()
     }
 
     /// Finds out which nodes vote by inspecting and briefly locking `name`. Returns `None` if the

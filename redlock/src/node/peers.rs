@@ -118,15 +118,7 @@ impl Peers {
     #[cfg(feature = "redis")]
     pub(super) fn shard_guard(&self) -> Option<ShardGuard> {
         // A shard learns of other clients' longer leases from their own calls.
-        let own = self
-            .limits
-            .restart_guard_period(self.guard, Duration::ZERO)?;
-        let least = if self.ignores_lost_keys {
-            Duration::ZERO
-        } else {
-            self.min_guard_for_lost_keys()
-        };
-        let length = own.max(least);
+        let length = self.own_guard_for_lost_keys()?;
         Some(ShardGuard {
             length,
             announced_length: if self.is_observer {
@@ -138,11 +130,21 @@ impl Peers {
         })
     }
 
+    /// Returns how long the restart guard lasts after lost keys, unless other clients prolong it.
+    /// Returns `None` if it is off.
+    pub(crate) fn own_guard_for_lost_keys(&self) -> Option<Duration> {
+        let own = self
+            .limits
+            .restart_guard_period(self.guard, Duration::ZERO)?;
+        Some(own.max(self.min_guard_for_lost_keys()))
+    }
+
     /// Returns the least time for which a node that has lost keys is kept from voting.
     pub(crate) fn min_guard_for_lost_keys(&self) -> Duration {
-        match self.guard {
-            RestartGuard::MaxTtl => MIN_GUARD_FOR_LOST_KEYS,
-            RestartGuard::For(_) | RestartGuard::Off => Duration::ZERO,
+        if self.guard == RestartGuard::MaxTtl && !self.ignores_lost_keys {
+            MIN_GUARD_FOR_LOST_KEYS
+        } else {
+            Duration::ZERO
         }
     }
 

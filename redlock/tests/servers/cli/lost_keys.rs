@@ -4,10 +4,11 @@ use std::process::Output;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use testkit::{RedisServer, Reply, Restart, eventually};
+use testkit::{RedisCluster, RedisServer, Reply, Restart, eventually};
 
 use crate::support::accidents::set_policy;
 use crate::support::cli::{assert_status, output, script, stderr};
+use crate::support::users::run_with_url;
 use crate::support::{SECOND, command};
 
 /// Runs a job that exits with 3, under the shortest default restart guard.
@@ -76,6 +77,41 @@ async fn a_lone_job_runs_although_the_node_evicts_again_as_it_connects_and_while
     };
     let (ran, ()) = tokio::join!(run(&server, "--wait 0", ""), evictions);
     assert_status(&ran, 3);
+}
+
+#[tokio::test]
+async fn a_run_does_not_wait_for_another_applications_longer_guard() {
+    let server = aged_server().await;
+    command(&server, &["FLUSHALL"]).await;
+    command(&server, &["SET", "redlock:max_ttl", "3600000"]).await;
+    // The marker must be much younger than the server, or the start would explain it.
+    tokio::time::sleep(SECOND).await;
+    for options in ["--wait 0", "--wait 0 --if-held skip"] {
+        let failed = run(&server, options, "").await;
+        assert_status(&failed, 69);
+        let said = stderr(&failed);
+        assert!(
+            said.contains("max_ttl of 3600s") && !said.contains("despite"),
+            "{said}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_lone_job_waits_for_a_flushed_shard_and_a_skipping_one_sees_its_holder() {
+    let cluster = RedisCluster::start().await.unwrap();
+    let run = async |line: &str| {
+        let line = format!("run {line} --ttl 1s --max-ttl 1s --restart-guard max-ttl -- false");
+        run_with_url(&cluster.url(), &Vec::from_iter(line.split(' '))).await
+    };
+    assert_status(&run("b").await, 1);
+    let shard = &cluster.shards()[0];
+    command(shard, &["FLUSHALL"]).await;
+    hold(shard, "{b}:held").await;
+    assert_status(&run("{b}:held --if-held skip").await, 0);
+    let ran = run("b --wait 0").await;
+    assert_status(&ran, 1);
+    assert!(stderr(&ran).contains("despite --wait"), "{ran:?}");
 }
 
 /// Another client's lock, which no eviction under `volatile-ttl` reaches.

@@ -26,7 +26,10 @@ pub(crate) fn wait_for_lost_keys(
         return None;
     }
     let left = redlock.votes_after(failures).quorum_in()?;
-    let length = redlock.guard_for_lost_keys()?;
+    // Another application's longer guard is no reason to override this run's `--wait`.
+    let length = redlock
+        .own_guard_for_lost_keys()
+        .filter(|length| left <= *length)?;
     let limit = length
         .saturating_mul(MAX_GUARDS)
         .saturating_add(CONNECT_GRACE_PERIOD);

@@ -13,6 +13,7 @@ mod list_and_watch;
 mod losses;
 mod lost_keys;
 mod max_ttl;
+mod names;
 mod obstacles;
 mod outputs;
 mod preflight;

@@ -1,6 +1,7 @@
 //! Rejects or explains common mistakes in a command line.
 
 use std::ffi::{OsStr, OsString};
+use std::net::{IpAddr, SocketAddr};
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, CommandFactory as _, Parser as _};
@@ -105,7 +106,7 @@ fn is_node_url(name: &str) -> bool {
 }
 
 /// Fails if the words after an option seem to belong to it, as in `--at-least 1 h`,
-/// `--wait 1m 30 s` or `--shared false`.
+/// `--wait 1m 30 s`, `--shared false` or `--nodes URL 10.0.0.2`.
 fn reject_names_after_options(words: &[String]) -> Result<(), FatalError> {
     let options = options_of_subcommand(words);
     let parts: Vec<_> = words
@@ -138,6 +139,13 @@ fn misplaced_value<'a>(option: &Arg, following: &[&'a str]) -> Option<(String, &
         let is_value = word.to_lowercase().parse::<bool>().is_ok();
         return is_value.then(|| ("takes no value".to_owned(), *word));
     }
+    if has_value_name(option, "URLS") {
+        let address = leading_address(following.get(1)?)?;
+        return Some((
+            "takes whole URLs, with commas and no spaces".to_owned(),
+            address,
+        ));
+    }
     if !has_value_name(option, "TIME") && !has_value_name(option, "GUARD") {
         return None;
     }
@@ -151,6 +159,26 @@ fn misplaced_value<'a>(option: &Arg, following: &[&'a str]) -> Option<(String, &
         format!("takes a time without spaces, such as `{meant}`"),
         time[1],
     ))
+}
+
+/// Returns the first entry of the list `word` without its login, if that is an IP address, or a
+/// dotted host or `localhost` with a port.
+fn leading_address(word: &str) -> Option<&str> {
+    let address = word.rsplit('@').next()?.split([',', '/']).next()?;
+    let is_host = |host: &str| {
+        let is_label = |label: &str| {
+            !label.is_empty()
+                && label
+                    .chars()
+                    .all(|letter| letter.is_ascii_alphanumeric() || letter == '-')
+        };
+        host == "localhost" || host.contains('.') && host.split('.').all(is_label)
+    };
+    let has_host_and_port = address
+        .rsplit_once(':')
+        .is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok());
+    let is_ip = address.parse::<IpAddr>().is_ok() || address.parse::<SocketAddr>().is_ok();
+    (is_ip || has_host_and_port).then_some(address)
 }
 
 /// Adds a hint to the `error` that clap returned for `args`, the arguments of this process. If the

@@ -3,6 +3,7 @@
 mod acquire;
 mod child;
 mod conflicts;
+mod environment;
 mod process_tree;
 mod restart_guard;
 mod signals;
@@ -124,6 +125,7 @@ async fn lock_and_run(
 ) -> Result<Exit, FatalError> {
     let redlock = build_manager(options, output)?;
     let target = LockTarget::of(options)?;
+    environment::check_names_fit(&options.resources())?;
     if options.if_held == IfHeld::Skip {
         // If a held lock makes hosts skip the job, check that the command can start before taking
         // the lock. Otherwise this host would hold the lock for a moment without running the job,
@@ -246,7 +248,7 @@ async fn run_job(
     }
     output.print_event_if_json("acquired", acquired);
     let mut watchdog =
-        match Watchdog::start(&options.command, &job_environment(target, &guard)).await {
+        match Watchdog::start(&options.command, &environment::of_job(target, &guard)).await {
             Ok(watchdog) => watchdog,
             Err(error) => {
                 guard.abandon();
@@ -290,26 +292,6 @@ async fn wait_for_lease_to_spread(guard: &Guard, signals: &mut Signals) {
         () = guard.spread() => {}
         () = signals.wait_until_asked_to_end() => {}
     }
-}
-
-/// Returns the command's environment variables. A value of `None` removes a variable that an outer
-/// run may have set.
-fn job_environment(target: &LockTarget<'_>, guard: &Guard) -> [(&'static str, Option<String>); 4] {
-    [
-        ("REDLOCK_FENCE", Some(guard.fence().to_string())),
-        (
-            conflicts::RESOURCE_VAR,
-            Some(target.locked_names(guard).join("\n")),
-        ),
-        (
-            conflicts::OUTER_RESOURCE_VAR,
-            conflicts::names_locked_by_outer_runs(),
-        ),
-        (
-            "REDLOCK_SLOT",
-            target.held_slot_number(guard).map(|slot| slot.to_string()),
-        ),
-    ]
 }
 
 /// Releases the lock. Fails if it was lost before the command ended with `status`.

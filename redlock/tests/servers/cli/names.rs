@@ -37,3 +37,34 @@ async fn an_address_after_the_nodes_is_rejected_if_the_run_has_another_name() {
         assert_status(&run(meant).await, 0);
     }
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn names_that_do_not_fit_the_commands_environment_are_rejected_before_locking() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let run = |lengths: [usize; 2]| {
+        let name = |number: usize| {
+            format!(
+                "{number:0width$}",
+                width = lengths[usize::from(number < 1005)]
+            )
+        };
+        let names = Vec::from_iter((0..1024).map(name));
+        let mut run = redlock(&servers, &["run"]);
+        run.args(names).args(["--", "true"]);
+        run
+    };
+    let rejected = output(run([128, 128])).await;
+    assert_status(&rejected, 64);
+    assert!(
+        stderr(&rejected).contains("REDLOCK_RESOURCE"),
+        "{rejected:?}"
+    );
+    assert_eq!(servers[0].keys("*").await, [""; 0]);
+    // These take 131,052 of the 131,054 bytes, and the outer runs' names do not fit at all.
+    let mut nested = run([126, 127]);
+    for variable in ["REDLOCK_RESOURCE", "REDLOCK_OUTER_RESOURCE"] {
+        nested.env(variable, "x".repeat(100_000));
+    }
+    assert_status(&output(nested).await, 0);
+}

@@ -1,7 +1,6 @@
 //! Finds out which of the names that `redlock run` wants are held, and whether an enclosing
 //! `redlock run` holds them.
 
-use std::env;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -10,22 +9,8 @@ use redlock::{Cause, LockState, Redlock, Resource};
 use serde_json::json;
 
 use crate::output::{self, FatalError};
+use crate::run::environment::names_locked_by_outer_runs;
 use crate::run::target::LockTarget;
-
-/// The environment variable that lists the names locked by the nearest enclosing run.
-pub(crate) const RESOURCE_VAR: &str = "REDLOCK_RESOURCE";
-/// The environment variable that lists the names locked by all other enclosing runs.
-pub(crate) const OUTER_RESOURCE_VAR: &str = "REDLOCK_OUTER_RESOURCE";
-
-/// Returns the names that outer runs have locked, one on each line. `None` if this run is not
-/// nested.
-pub(crate) fn names_locked_by_outer_runs() -> Option<String> {
-    let nearest = env::var(RESOURCE_VAR).ok()?;
-    Some(match env::var(OUTER_RESOURCE_VAR) {
-        Ok(others) => format!("{others}\n{nearest}"),
-        Err(_) => nearest,
-    })
-}
 
 /// Returns the end of a message about a held lock, if an outer run has locked one of the names of
 /// `target`. That run need not be the holder, because it may use other nodes or another key prefix.

@@ -21,8 +21,11 @@ pub(crate) async fn inspect(options: &options::Inspect, output: Output) -> Resul
     let nodes = || inspection.nodes.iter();
     output.print_result(
         || {
-            let lines: Vec<_> = nodes().map(|node| node_line(node, data)).collect();
-            format!("{resource}: {summary}\n{}", lines.join("\n"))
+            let lines = nodes().map(|node| node_line(node, data));
+            [format!("{resource}: {summary}")]
+                .into_iter()
+                .chain(lines)
+                .collect()
         },
         || {
             let mut value = summary_json(&summary);

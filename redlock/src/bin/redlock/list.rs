@@ -25,26 +25,22 @@ pub(crate) async fn list(options: &options::List, output: Output) -> Result<u8, 
     if listing.locks.is_empty() {
         warn_if_pattern(prefix, output);
     }
-    let lines = if options.nodes.json {
-        vec![listing_json(prefix, &listing).to_string()]
-    } else {
-        listing_lines(&listing)
-    };
-    for line in lines {
-        output::print(format!("{line}\n").as_bytes())?;
-    }
+    output.print_result(
+        || listing_lines(&listing),
+        || listing_json(prefix, &listing),
+    )?;
     Ok(OK)
 }
 
 fn listing_lines(listing: &Listing) -> Vec<String> {
     let held = listing.locks.iter().map(|lock| {
-        let name = output::escape_name(&lock.name);
+        let name = &lock.name;
         let left = output::format_seconds(lock.remaining);
         let holder = holder_in_words(&lock.owner);
         format!("{name}: held by {holder}; lease ends in {left}")
     });
     let unknown = listing.unknown.iter();
-    let unknown = unknown.map(|name| format!("{}: unknown", output::escape_name(name)));
+    let unknown = unknown.map(|name| format!("{name}: unknown"));
     held.chain(unknown).collect()
 }
 

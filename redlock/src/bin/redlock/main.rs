@@ -117,14 +117,19 @@ fn report_parse_error(error: &clap::Error) -> ExitCode {
     let arguments = std::env::args_os().skip(1);
     let arguments = Vec::from_iter(arguments.map(|word| word.to_string_lossy().into_owned()));
     let message = hide_secret_arguments(plain.clone(), quoted, &arguments, &["--nodes", "--key"]);
+    let is_raw = |argument: &&String| argument.contains(char::is_control);
+    let raw_arguments = Vec::from_iter(arguments.iter().filter(is_raw));
+    let message = raw_arguments.iter().fold(message, |message, argument| {
+        message.replace(*argument, &output::escape_line(argument))
+    });
     // Look for `--json` only before `--`. Later arguments belong to the user's command.
     let mut ours = std::env::args_os().take_while(|arg| arg != "--");
     if ours.any(|arg| arg == "--json") {
         Output::new(true).print_error(&FatalError::usage(
             message.trim_start_matches("error: ").trim_end(),
         ));
-    } else if message == plain {
-        // Let clap print the error in colour, because the message has no secret to hide.
+    } else if message == plain && raw_arguments.is_empty() {
+        // Let clap print the error in colour, because the message has nothing to hide or to escape.
         let _ = error.print();
     } else {
         let _ = write!(std::io::stderr(), "{message}");

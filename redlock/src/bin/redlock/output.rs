@@ -35,18 +35,21 @@ impl Output {
         Self { json }
     }
 
-    /// Prints the result of a subcommand on standard output, as text or JSON.
+    /// Prints the result of a subcommand on standard output, as lines of text or as JSON.
     pub(crate) fn print_result(
         self,
-        text: impl FnOnce() -> String,
+        lines: impl FnOnce() -> Vec<String>,
         value: impl FnOnce() -> Value,
     ) -> Result<(), FatalError> {
-        let line = if self.json {
-            value().to_string()
+        let text = if self.json {
+            format!("{}\n", value())
         } else {
-            text()
+            lines()
+                .iter()
+                .map(|line| escape_line(line) + "\n")
+                .collect()
         };
-        print(format!("{line}\n").as_bytes())
+        print(text.as_bytes())
     }
 
     /// Prints an event, in JSON mode only. Events go to standard error, because standard output
@@ -63,7 +66,7 @@ impl Output {
         if self.json {
             self.print_event_if_json("warning", json!({ "message": message }));
         } else {
-            stderr::print(&format!("redlock: {message}"));
+            stderr::print(&format!("redlock: {}", escape_line(message)));
         }
     }
 
@@ -76,7 +79,7 @@ impl Output {
             value["message"] = json!(error.message);
             self.print_event_if_json("error", value);
         } else {
-            stderr::print(&format!("redlock: {}", error.message));
+            stderr::print(&format!("redlock: {}", escape_line(&error.message)));
         }
         error.status
     }
@@ -137,10 +140,11 @@ pub(crate) fn escape_value(bytes: &[u8]) -> String {
     bytes.escape_ascii().to_string()
 }
 
-/// Escapes the control characters in a name, so that it prints on one line of a terminal.
-pub(crate) fn escape_name(name: &str) -> String {
+/// Escapes the control characters that names, owners and servers' errors may bring into a line, so
+/// that it stays one line and cannot steer a terminal.
+pub(crate) fn escape_line(line: &str) -> String {
     let mut escaped = String::new();
-    for character in name.chars() {
+    for character in line.chars() {
         if character.is_control() {
             escaped.extend(character.escape_default());
         } else {

@@ -45,6 +45,9 @@ pub(crate) async fn preflight(
         || {
             if options.verbose {
                 format!("{votes}\n{preflight}")
+                    .lines()
+                    .map(str::to_owned)
+                    .collect()
             } else {
                 short_report(&votes, &preflight)
             }
@@ -80,16 +83,13 @@ fn fail_if_strict_and_warned(
 }
 
 /// Returns the output without `--verbose`: how many nodes vote, and what to fix.
-fn short_report(votes: &str, preflight: &Preflight) -> String {
+fn short_report(votes: &str, preflight: &Preflight) -> Vec<String> {
     let warnings = preflight
         .warnings
         .iter()
         .map(|warning| format!("warning: {warning}"));
     let lines = [votes.to_owned()].into_iter().chain(warnings);
-    lines
-        .chain(preflight.notes())
-        .collect::<Vec<_>>()
-        .join("\n")
+    lines.chain(preflight.notes()).collect()
 }
 
 fn describe_votes(preflight: &Preflight) -> String {

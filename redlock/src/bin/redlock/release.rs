@@ -56,8 +56,8 @@ pub(crate) async fn release(options: &options::Release, output: Output) -> Resul
     let nodes = || release.nodes.iter();
     output.print_result(
         || {
-            let lines: Vec<_> = nodes().map(ToString::to_string).collect();
-            format!("{resource}: was {summary}\n{}", lines.join("\n"))
+            let lines = nodes().map(ToString::to_string);
+            [format!("{resource}: was {summary}")].into_iter().chain(lines).collect()
         },
         || json!({ "resource": resource, "nodes": nodes().map(NodeRelease::to_json).collect::<Value>() }),
     )?;

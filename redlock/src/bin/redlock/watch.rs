@@ -26,7 +26,7 @@ pub(crate) async fn watch(options: &options::Watch) -> Result<u8, FatalError> {
         let line = if options.nodes.json {
             state_json(resource, &state).to_string()
         } else {
-            format!("{}: {state}", output::escape_name(resource))
+            output::escape_line(&format!("{resource}: {state}"))
         };
         match writeln!(io::stdout(), "{line}") {
             Ok(()) => {}

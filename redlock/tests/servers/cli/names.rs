@@ -2,7 +2,8 @@
 
 use testkit::RedisServer;
 
-use crate::support::cli::{assert_status, output, redlock, stderr};
+use crate::support::cli::{assert_status, manager, output, redlock, stderr, stdout};
+use crate::support::command;
 
 #[tokio::test]
 async fn an_address_after_the_nodes_is_rejected_if_the_run_has_another_name() {
@@ -67,4 +68,40 @@ async fn names_that_do_not_fit_the_commands_environment_are_rejected_before_lock
         nested.env(variable, "x".repeat(100_000));
     }
     assert_status(&output(nested).await, 0);
+}
+
+#[tokio::test]
+async fn every_subcommand_escapes_the_control_characters_of_a_name() {
+    const NAME: &str = "a\u{1b}[2J\nb";
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let assert_escaped = async |line: &str, status| {
+        let words = line
+            .split(' ')
+            .map(|word| if word == "NAME" { NAME } else { word });
+        let ended = output(redlock(&servers, &Vec::from_iter(words))).await;
+        assert_status(&ended, status);
+        let said = stdout(&ended) + &stderr(&ended);
+        assert!(
+            said.contains("\\nb") && !said.contains(['\u{1b}']) && !said.contains("\nb"),
+            "{line}: {said:?}"
+        );
+    };
+    let held = manager(&servers).lock(NAME).await.unwrap();
+    for (line, status) in [
+        ("run NAME --wait 0 -- true", 75),
+        ("run NAME other --wait 2s -- true", 75),
+        ("inspect NAME", 0),
+        ("list", 0),
+        ("release NAME", 64),
+        ("release NAME --force", 0),
+    ] {
+        assert_escaped(line, status).await;
+    }
+    drop(held);
+    // The server's error repeats the key.
+    command(&servers[0], &["DEL", NAME]).await;
+    command(&servers[0], &["HSET", NAME, "a", "b"]).await;
+    assert_escaped("inspect NAME", 69).await;
+    let surplus = output(redlock(&servers, &["inspect", "job", "a\nb"])).await;
+    assert!(stderr(&surplus).contains("a\\nb"), "{surplus:?}");
 }

@@ -20,9 +20,8 @@ pub(crate) fn outer_run_hint(target: &LockTarget<'_>) -> Option<String> {
     let mut names = choices.iter().flat_map(Resource::names);
     let name = names.find(|name| outer.lines().any(|line| line == *name))?;
     Some(format!(
-        "; an outer `redlock run` has locked `{}` too and may be the holder, because locks are not \
-         reentrant",
-        output::escape_name(name)
+        "; an outer `redlock run` has locked `{name}` too and may be the holder, because locks are \
+         not reentrant"
     ))
 }
 

@@ -142,6 +142,8 @@ pub struct NodeStatus {
     pub hides_restarts: bool,
     /// Whether the node is a whole cluster.
     pub(crate) is_cluster: bool,
+    /// Whether the client itself rejects nothing, so that `ineligible` can only come from a shard.
+    pub(crate) is_up_to_shards: bool,
     /// Whether the first check of a cluster's shards has yet to show if they vote.
     pub(crate) is_unchecked: bool,
     /// Whether the handle accepts any TLS certificate from the server.

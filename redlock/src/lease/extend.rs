@@ -216,7 +216,10 @@ impl Lease {
         let nodes = Arc::downgrade(nodes);
         move |node| {
             nodes.upgrade().is_some_and(|nodes| {
-                let Some(Cause::Quarantined { remaining }) = nodes.status(node).ineligible else {
+                let status = nodes.status(node);
+                // A shard refuses heals by itself during its guard.
+                let own_reason = status.ineligible.filter(|_| !status.is_up_to_shards);
+                let Some(Cause::Quarantined { remaining }) = own_reason else {
                     return true;
                 };
                 nodes.clock.now().after(remaining) <= until

@@ -215,6 +215,7 @@ impl<S: Session + 'static> Connection<S> {
         let known = self.state.known.lock();
         let ineligibility = || known.eligibility.ineligibility(&self.state.name);
         let rejection = known.outage.clone().or_else(ineligibility);
+        let is_up_to_shards = rejection.is_none();
         let rejection = rejection.or_else(|| known.eligibility.shard_refusal());
         NodeStatus {
             connection: known.connection,
@@ -225,6 +226,7 @@ impl<S: Session + 'static> Connection<S> {
             postponed: self.state.backlog.postponed.taken_count(),
             publishes: known.publishes,
             is_cluster: self.transport.is_cluster,
+            is_up_to_shards,
             is_unchecked: known.eligibility.has_unchecked_shards(),
             long_counters: known.eligibility.long_counters_reason(),
             has_marker: known.eligibility.marker.is_known(),

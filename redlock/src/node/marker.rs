@@ -138,6 +138,13 @@ impl MarkerState {
         }
     }
 
+    /// Whether some shard has not responded to the last check.
+    pub(crate) fn has_missed_shard(&self) -> bool {
+        self.shards
+            .as_ref()
+            .is_some_and(|(report, _)| report.is_incomplete)
+    }
+
     /// Returns why some shard grants no locks `now`, according to the last check.
     pub(crate) fn shard_refusal(&self, now: impl FnOnce() -> Moment) -> Option<NodeError> {
         let (report, checked_at) = self.shards.as_ref()?;

@@ -19,11 +19,13 @@ pub(crate) struct ShardGuard {
     pub(crate) ignores_lost_keys: bool,
 }
 
-/// What a check has found on the shards that responded.
+/// What a check has found on a node's shards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ShardReport {
     /// Why shards grant no locks, with one error for each such shard.
     pub(crate) refusals: Vec<NodeError>,
+    /// Whether some shard has not responded to the check.
+    pub(crate) is_incomplete: bool,
     /// What an operator should change.
     pub(crate) warnings: Arc<[String]>,
     /// The script's name for the server, if the node is a single one.

@@ -75,9 +75,11 @@ enum Accident {
     /// The new primary rejects writes at first, because it has no replica yet.
     FailoverWithMinReplicas,
     FailoverAndBack,
+    /// A server that has never had the data takes over, and the old primary becomes its replica.
+    FailoverBeforeFirstSync,
 }
 
-const ACCIDENTS: [Accident; 14] = [
+const ACCIDENTS: [Accident; 15] = [
     Accident::Command("FLUSHDB", 1),
     Accident::Command("FLUSHALL", 1),
     Accident::Command("SWAPDB 0 1", 1),
@@ -96,6 +98,7 @@ const ACCIDENTS: [Accident; 14] = [
     Accident::Failover,
     Accident::FailoverWithMinReplicas,
     Accident::FailoverAndBack,
+    Accident::FailoverBeforeFirstSync,
 ];
 
 /// Runs every accident with each rival, and requires that none gives the lock a second holder. They
@@ -161,6 +164,21 @@ impl Accident {
             Self::Replacement => {
                 let [old, new] = RedisServer::fleet(2).await.unwrap().try_into().unwrap();
                 replacement_gives_second_holder(&old, &new, rival).await
+            }
+            Self::FailoverBeforeFirstSync => {
+                let [old, new] = RedisServer::fleet(2).await.unwrap().try_into().unwrap();
+                old.allow_replication(false).await.unwrap();
+                command(&new, &["REPLICAOF", "127.0.0.1", &old.port().to_string()]).await;
+                let address = Proxy::start(old.addr()).await;
+                let accident = async {
+                    command(&new, &["REPLICAOF", "NO", "ONE"]).await;
+                    command(&old, &["REPLICAOF", "127.0.0.1", &new.port().to_string()]).await;
+                    until_replication_shows(&new, "master_replid2:00000000").await;
+                    address.lead_to(new.addr());
+                };
+                rival
+                    .overlaps(&format!("redis://{}", address.addr()), accident)
+                    .await
             }
             Self::Failover | Self::FailoverWithMinReplicas | Self::FailoverAndBack => {
                 self.failover_gives_second_holder(rival).await

@@ -6,7 +6,7 @@ use testkit::{Port, RedisCluster, RedisServer, SentinelGroup, SqlDatabase, event
 
 use crate::support::backends::Backend;
 use crate::support::buyers::{Buyer, Buyers, Wish};
-use crate::support::program::{Service, run};
+use crate::support::program::Service;
 use crate::support::shop::SENT;
 
 /// Two instances, and buyers who keep variant 1 busy at both.

@@ -11,6 +11,7 @@ use tokio::time::{Instant, timeout};
 use super::lanes::Lane;
 use super::{Call, CallError, PendingRequest};
 use crate::error::{Cause, NodeError};
+use crate::node::Request;
 
 /// A call that has been sent and is waiting for its response.
 pub(super) struct InFlightCall {
@@ -46,8 +47,8 @@ impl<A: Send + 'static> InFlightCalls<A> {
         Self::new(ResponseQueue::InOrder(FuturesOrdered::new()))
     }
 
-    /// Creates an empty set whose calls do not wait for each other. Each call in a lane times out
-    /// separately after `limit`. The check of the shards has its own timeouts.
+    /// Creates an empty set whose calls do not wait for each other. Each call times out
+    /// separately after `limit`. Only the check of the shards has timeouts of its own.
     pub(super) fn in_any_order(limit: Duration) -> Self {
         let responses = FuturesUnordered::new();
         Self::new(ResponseQueue::AnyOrder { responses, limit })
@@ -80,7 +81,9 @@ impl<A: Send + 'static> InFlightCalls<A> {
     pub(super) fn add(&mut self, requests: Vec<PendingRequest>, lane: Option<Lane>, call: Call<A>) {
         self.last_number += 1;
         let number = self.last_number;
-        let is_in_lane = lane.is_some();
+        let is_check =
+            |pending: &PendingRequest| matches!(pending.request, Request::CheckMarker { .. });
+        let has_own_timeout = requests.first().is_some_and(is_check);
         let sent = InFlightCall {
             requests,
             sent_at: Instant::now(),
@@ -91,7 +94,11 @@ impl<A: Send + 'static> InFlightCalls<A> {
         match &mut self.responses {
             ResponseQueue::InOrder(responses) => responses.push_back(poll_once_to_send(call)),
             ResponseQueue::AnyOrder { responses, limit } => {
-                let limit = if is_in_lane { *limit } else { Duration::MAX };
+                let limit = if has_own_timeout {
+                    Duration::MAX
+                } else {
+                    *limit
+                };
                 let responding = with_timeout(limit, call);
                 responses.push(Box::pin(async move { (number, responding.await) }));
             }

@@ -30,6 +30,9 @@ const INFO_INTERVAL: Duration = MAX_TTL_REPORT_INTERVAL;
 /// The shortest time between two periodic `INFO` requests. They are sent sooner at the end of the
 /// restart guard and after a failed check of the marker, because the node cannot vote until then.
 const MIN_INFO_INTERVAL: Duration = Duration::from_millis(250);
+/// How soon a cluster is checked again if a shard has not responded. That shard may be restarting,
+/// and must learn of this client's `max_ttl` before its restart guard ends.
+const SHARD_RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait before resending a release that the node has rejected.
 const RELEASE_RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -208,8 +211,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             .min(self.silent_since().unwrap_or(now) + silence)
     }
 
-    /// Brings the next `INFO` forward if a check of the marker has just stopped the node from
-    /// voting.
+    /// Brings the next `INFO` forward if the latest response has made it due sooner.
     fn reschedule_info(&mut self) {
         let due = Instant::now() + time_until_next_info(self.state);
         self.next_info = self.next_info.min(due);
@@ -452,6 +454,9 @@ fn time_until_next_info(state: &SharedState) -> Duration {
         .may_have_evicted_within(MIN_INFO_INTERVAL);
     if may_evict_again || eligibility.marker.failure().is_some_and(is_passing) {
         return MIN_INFO_INTERVAL;
+    }
+    if eligibility.marker.has_missed_shard() {
+        return SHARD_RECHECK_INTERVAL;
     }
     let remaining = eligibility.restart_guard_remaining();
     remaining.map_or(INFO_INTERVAL, |left| {

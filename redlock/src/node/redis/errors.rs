@@ -202,7 +202,8 @@ fn cause_of_code(code: &str) -> Option<Cause> {
 }
 
 /// Phrases in server errors, each with the kind of failure that it indicates.
-const FAILURE_KINDS_BY_TEXT: [(&str, FailureKind); 4] = [
+const FAILURE_KINDS_BY_TEXT: [(&str, FailureKind); 5] = [
+    ("undeclared key", FailureKind::WrongSlots),
     ("permissions to access", FailureKind::ForbiddenKey),
     ("no permissions to run", FailureKind::ForbiddenCommand),
     ("unknown command", FailureKind::UnknownCommand),

@@ -135,12 +135,16 @@ end
 
 -- Returns the server's uptime if it has never been promoted and has never run `command`, and
 -- otherwise 0. The statistics prove that only if they list the INFO that this script has run, and
--- were never reset. Redis 6.2 counts a reset as plain `config`.
+-- were never reset. Redis 6.2 counts a reset as plain `config`. A replica that is promoted before
+-- its first sync soon loses its `master_replid2`, so look for the commands that promote too.
 local function uptime_if_never_ran(command)
   local has_statistics, ran = info_line('commandstats', 'cmdstat_info')
-  local uptime = has_statistics and not ran:find('_' .. command .. ':calls=[1-9]')
-    and not ran:find('|resetstat:') and not ran:find('_config:')
-    and not info_line('replication', 'master_replid2') and info_line('server', 'uptime_in_seconds')
+  local is_unused = has_statistics and not info_line('replication', 'master_replid2')
+  local names = '_' .. command .. ' |resetstat _config _replicaof _slaveof |failover'
+  for name in names:gmatch('%S+') do
+    is_unused = is_unused and not ran:find(name .. ':calls=[1-9]')
+  end
+  local uptime = is_unused and info_line('server', 'uptime_in_seconds')
   -- The limit keeps most of the marker's ttl.
   return math.min(1000 * (uptime and uptime:match(':(%d+)') or 0), 1e9)
 end

@@ -57,8 +57,13 @@ impl OnlyShard {
         let checking = Arc::clone(&self).send(command);
         Box::pin(async move {
             let response = match checking.await {
-                // A user who may not even declare the key cannot use the marker either.
-                Err(CallError::Rejected(error)) if error.kind() == FailureKind::ForbiddenKey => {
+                // The server may also reject the whole call because of its keys.
+                Err(CallError::Rejected(error))
+                    if matches!(
+                        error.kind(),
+                        FailureKind::ForbiddenKey | FailureKind::WrongSlots
+                    ) =>
+                {
                     None
                 }
                 response => Some(response?),

@@ -25,7 +25,7 @@ pub(super) static SHARD_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(
 /// A script, with the hash it is called by.
 pub(super) struct Script {
     /// The source without its comments and most of its spaces, because a server accepts at most
-    /// 16 kB before the login. Line numbers are preserved.
+    /// 16 kB before the login.
     minified: String,
     pub(super) hash: String,
 }
@@ -85,7 +85,7 @@ fn shard_source() -> String {
 
 fn without_comments(source: &str) -> String {
     let lines = source.lines().map(str::trim_start);
-    let code = lines.map(|line| if line.starts_with("--") { "" } else { line });
+    let code = lines.filter(|line| !line.is_empty() && !line.starts_with("--"));
     code.collect::<Vec<_>>().join("\n")
 }
 

@@ -422,7 +422,7 @@ pub(super) fn is_lasting_rejection(response: &CallResult) -> bool {
 }
 
 /// Converts the error of a command that is not sent again.
-fn to_node_error(error: CallError) -> NodeError {
+pub(super) fn to_node_error(error: CallError) -> NodeError {
     match error {
         CallError::UnknownScript | CallError::StaleMarker => script_lost_error(),
         CallError::Rejected(error) | CallError::Silent(error) | CallError::Broken(error) => error,

@@ -118,7 +118,7 @@ if not is_clear then
   -- Reads the copies, and returns a table with these fields:
   --
   --   keys       the keys of the readable copies. A copy is unreadable once its slot has left
-  --   current    by key, the values of the copies that have all three facts
+  --   current    by key, the `value` and the `age` of each copy that has all three facts
   --   oldest     the value of the oldest of these, with its `age` and its `length`
   --   stale_age  the age of the youngest of the other copies
   --   failure    the error for the last unreadable copy
@@ -133,7 +133,7 @@ if not is_clear then
         local is_current = age and not lacks_fact(copy, run) and not lacks_fact(copy, promotion)
           and not lacks_fact(copy, evictions)
         if is_current then
-          found.current[key] = copy
+          found.current[key] = { value = copy, age = age }
           if not found.oldest or age > found.age then
             found.oldest, found.age, found.length = copy, age, length
           end
@@ -149,13 +149,15 @@ if not is_clear then
     return found
   end
 
-  -- Gives every readable copy this value and this age, unless it is current and has the value.
+  -- Gives every readable copy this value and this age, unless it is current and has both.
   -- Returns the server's error if no copy has the value afterwards.
   local function write_copies(found, value, age)
-    local ttl = string.format('%.0f', MARKER_TTL - math.min(age, 1e9))
+    age = math.min(age, 1e9)
+    local ttl = string.format('%.0f', MARKER_TTL - age)
     local is_stored, failure = false, nil
     for _, key in ipairs(found.keys) do
-      if found.current[key] == value then
+      local copy = found.current[key]
+      if copy and copy.value == value and copy.age > age - 1000 then
         is_stored = true
       else
         -- Start with PEXPIRE, so that a full server accepts the SET that follows. DEL would lose a

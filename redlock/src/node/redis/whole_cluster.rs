@@ -223,6 +223,10 @@ impl Router {
         };
         let second = self.slot_owner_or_home(slot);
         match attempt {
+            // The other requests of the call have run, so it must not be repeated.
+            Ok(Ok(Value::Array(ref replies))) if matches!(replies[..], [Value::Int(2..), ..]) => {
+                attempt
+            }
             Ok(Ok(_without_marker)) => self.send_to_host(&second, command).await,
             _ if !Arc::ptr_eq(&first, &second) => self.send_to_host(&second, command).await,
             // The whole cluster may have been replaced. Report the shard as silent, which makes the

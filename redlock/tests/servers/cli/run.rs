@@ -137,9 +137,9 @@ async fn run_prints_the_holder_or_the_unavailable_nodes_during_a_long_wait() {
         "{lines}"
     );
     held.release().await.unwrap();
-    // The nodes have just started.
+    let just_started = RedisServer::fleet(3).await.unwrap();
     let fresh = output(script(
-        &servers,
+        &just_started,
         &["--wait", "2s", "--restart-guard", "max-ttl"],
         "true",
     ))

@@ -95,7 +95,7 @@ async fn preflight_and_the_log_do_not_blame_permissions_for_missing_cluster_info
         logs::about(&cluster.url()).remove(0).1,
     ] {
         assert!(
-            said.contains("the shards of a cluster are not asked for INFO"),
+            said.contains("the restart guard is off, so the shards are not checked"),
             "{said}"
         );
         assert!(!said.contains("permi"), "{said}");

@@ -201,6 +201,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
             reply @ (Reply::Marker(_) | Reply::Shards(_)) => self.record_marker(Ok(reply.clone())),
             Reply::Info(info) => {
                 self.state.record_info(info);
+                self.reschedule_info();
                 // End the connection if the server is a replica, because after a failover a new
                 // connection may lead to the new primary. Do so only if the worker itself has asked
                 // for `INFO` and no other call is in flight, because closing the connection would

@@ -10,7 +10,6 @@ use super::{
     CallResult, RELEASE_CHANNEL_PREFIX, RedisSession, Shards, is_lasting_rejection, to_node_error,
 };
 use crate::error::{FailureKind, NodeError};
-use crate::node::NodeInfo;
 use crate::node::connection::{Call, HandshakeOptions, Session as _};
 use crate::node::redis::call::ReportTo;
 use crate::node::redis::dialect::Dialect;
@@ -18,6 +17,7 @@ use crate::node::redis::only_shard::OnlyShard;
 use crate::node::redis::script::{PLAIN_SCRIPT, SHARD_SCRIPT, Script};
 use crate::node::redis::{permissions, reply, wrong_server};
 use crate::node::shards::ShardGuard;
+use crate::node::{LongCountersReason, NodeInfo};
 
 /// Returns the command that loads a script.
 type Loader = fn(&Script) -> Cmd;
@@ -63,10 +63,12 @@ impl RedisSession {
         }
         let is_key_rejected = matches!(&self.checked_marker, Some(Err(error))
             if matches!(error.kind(), FailureKind::WrongSlots | FailureKind::ForbiddenKey));
+        let has_slots = self.without_floor == Some(LongCountersReason::Slots);
+        let is_shard = info.cluster || info.is_withheld && has_slots;
         // The client's own guard covers a restart, which is all that `ignore_lost_keys` needs.
         let shard_guard = self
             .shard_guard
-            .filter(|guard| info.cluster && !guard.ignores_lost_keys);
+            .filter(|guard| is_shard && !guard.ignores_lost_keys);
         if let Some(guard) = shard_guard {
             self.guard_only_shard(guard, loader, options).await?;
         }

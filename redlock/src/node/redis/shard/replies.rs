@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use redis::{FromRedisValue as _, Value};
 
-use crate::error::{Cause, FailureKind, NodeError};
+use crate::error::{Cause, FailureKind, NodeError, join_reasons};
 use crate::node::ShardReport;
 use crate::node::eligibility::LOST_KEYS_MESSAGE;
 use crate::node::info::eviction_problem;
@@ -54,10 +54,9 @@ pub(super) fn lacks_marker(response: &Value) -> bool {
     refusals(response).any(is_failure)
 }
 
-/// Whether the script could read no copy of the marker, and so has done nothing at all.
+/// Whether `response` shows that the script could read no copy of the marker.
 pub(in crate::node::redis) fn has_found_no_copy(response: &Value) -> bool {
-    let has_other_requests = matches!(response.as_sequence(), Some([Value::Int(2..), ..]));
-    !has_other_requests && refusals(response).any(|text| text.starts_with(UNREADABLE.as_bytes()))
+    refusals(response).any(|text| text.starts_with(UNREADABLE.as_bytes()))
 }
 
 /// Returns the refusal in the `response` to a check, or the errors in the response to requests.
@@ -74,12 +73,17 @@ fn refusals(response: &Value) -> impl Iterator<Item = &[u8]> {
 }
 
 /// Decodes the responses to the checks of shards. Each comes with the address of its primary, which
-/// is nil if the node is a single server.
+/// is nil if the node is a single server. A check that has failed has a text instead of a response.
 pub(in crate::node::redis) fn decode_report(checks: &[(Value, Value)]) -> Option<ShardReport> {
     let text = |value: &Value| String::from_redis_value_ref(value).ok();
     let mut report = ShardReport::default();
     let mut warnings = Vec::new();
+    let mut failures = Vec::new();
     for (address, response) in checks {
+        if let Value::SimpleString(reason) = response {
+            failures.push((text(address)?, reason));
+            continue;
+        }
         let [refusal, run_id, policy, may_list_servers] = response.as_sequence()? else {
             return None;
         };
@@ -103,6 +107,13 @@ pub(in crate::node::redis) fn decode_report(checks: &[(Value, Value)]) -> Option
         if *may_list_servers != Value::Int(1) {
             warnings.push(NO_SERVER_LIST_WARNING.to_owned());
         }
+    }
+    report.is_incomplete = !failures.is_empty();
+    // Only the names of a shard that has failed are affected, unless all shards have.
+    if report.is_incomplete && failures.len() == checks.len() {
+        report
+            .refusals
+            .push(NodeError::unsent(Cause::NotReady, join_reasons(failures)));
     }
     warnings.sort();
     warnings.dedup();

@@ -12,8 +12,10 @@ use tokio::time::timeout;
 
 use super::host::Host;
 use super::{MIN_SLOT_RELOAD_INTERVAL, Router};
+use crate::error::{Cause, NodeError};
 use crate::node::connection::CallError;
-use crate::node::redis::shard;
+use crate::node::redis::session::to_node_error;
+use crate::node::redis::{errors, shard};
 use crate::node::shards::ShardGuard;
 
 /// How long a primary may take to respond to a check, unless the node timeout is longer.
@@ -21,7 +23,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Router {
     /// Checks every primary, and returns a map from their addresses to their responses. A primary
-    /// that fails is left out, because only its own locks should fail.
+    /// that fails gets the reason instead, because only its own locks should fail.
     pub(super) async fn check_primaries(
         self: Arc<Self>,
         guard: ShardGuard,
@@ -31,30 +33,30 @@ impl Router {
             let primary = self.primaries().choose(&mut rand::rng()).cloned();
             self.reload_slots(primary.as_ref()).await;
         }
-        let primaries = self.primaries();
-        let checks = primaries
-            .iter()
-            .map(|primary| self.check_primary(primary, guard));
+        let check = async |primary: Arc<Host>| {
+            let response = self.check_primary(&primary, guard).await;
+            let response = response.unwrap_or_else(|error| Value::SimpleString(error.to_string()));
+            (Value::SimpleString(primary.address().to_string()), response)
+        };
         Ok(Value::Map(
-            join_all(checks).await.into_iter().flatten().collect(),
+            join_all(self.primaries().into_iter().map(check)).await,
         ))
     }
 
-    async fn check_primary(&self, primary: &Host, guard: ShardGuard) -> Option<(Value, Value)> {
-        let address = primary.address();
-        let key = self.slots.lock().tags_of(&address)?.other_key();
-        let command = shard::check_command(&key, guard, None);
+    async fn check_primary(&self, primary: &Host, guard: ShardGuard) -> Result<Value, NodeError> {
+        let tags = self.slots.lock().tags_of(&primary.address());
+        let tags =
+            tags.ok_or_else(|| NodeError::unsent(Cause::NotReady, "its slots have moved"))?;
+        let command = shard::check_command(&tags.other_key(), guard, None);
         let limit = CHECK_TIMEOUT.max(self.dialer.node_timeout());
         let Ok(response) = timeout(limit, self.send_to_host(primary, &command)).await else {
             // A frozen primary runs the calls that it has received as it wakes, even if its replica
             // has taken over. So stop sending it any.
             primary.close();
             self.reload_slots(None).await;
-            return None;
+            return Err(NodeError::new(Cause::Timeout, ""));
         };
-        Some((
-            Value::SimpleString(address.to_string()),
-            response.ok()?.ok()?,
-        ))
+        let response = response.map_err(to_node_error)?;
+        response.map_err(|error| errors::to_redacted_node_error(&error, None, true))
     }
 }

@@ -386,6 +386,44 @@ async fn a_single_shard_that_rejects_the_markers_keys_locks_with_a_warning() {
 }
 
 #[tokio::test]
+async fn a_single_shard_is_guarded_for_a_user_without_info() {
+    let server = RedisCluster::single_shard().await.unwrap();
+    let url = user(&server, &["~*", "&*", "+@all", "-info"]).await;
+    locks_at_once(&ready_client(&url).await, &NAMES).await;
+    command(&server, &["FLUSHALL"]).await;
+    assert_guarded(&client(&url), "b", "may have lost keys").await;
+}
+
+#[tokio::test]
+async fn a_young_copy_of_the_marker_gets_the_age_of_the_oldest() {
+    let server = RedisCluster::single_shard().await.unwrap();
+    let url = url_at(&[server.addr()]);
+    let redlock = ready_client(&url).await;
+    let young = "redlock:marker:{0}";
+    command(&server, &["PEXPIRE", young, "94608000000"]).await;
+    locks_at_once(&redlock, &["b"]).await;
+    for other in server
+        .keys("redlock:marker:*")
+        .await
+        .iter()
+        .filter(|key| *key != young)
+    {
+        command(&server, &["DEL", other]).await;
+    }
+    locks_at_once(&client(&url), &["b"]).await;
+}
+
+#[tokio::test]
+async fn a_cluster_whose_shards_all_fail_their_check_is_not_ready() {
+    let cluster = RedisCluster::start().await.unwrap();
+    let url = url_with_rules(&cluster, "+cluster|slots -evalsha").await;
+    let redlock = client(&url);
+    eventually(async || !redlock.ready(SECOND).await && !redlock.node_failures().is_empty()).await;
+    let failure = &redlock.node_failures()[0];
+    assert!(failure.detail.contains("evalsha"), "{failure}");
+}
+
+#[tokio::test]
 async fn a_client_that_moves_to_another_cluster_waits_although_that_ones_marker_is_old() {
     let (old, new) = tokio::join!(RedisCluster::single_shard(), RedisCluster::single_shard());
     let (old, new) = (old.unwrap(), new.unwrap());

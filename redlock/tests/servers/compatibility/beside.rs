@@ -8,10 +8,11 @@ use futures_util::StreamExt as _;
 use futures_util::future::try_join_all;
 use releases::locks::{self, Holder};
 use releases::programs;
-use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, eventually};
+use testkit::{Mode, PATIENCE, Proxy, RedisCluster, RedisServer, Reply, eventually};
 use tokio::time::timeout;
 
 use super::{manager, program};
+use crate::support::accidents::client;
 use crate::support::cli::{Notes, assert_status, output};
 use crate::support::counters::{MINUTE, counters, let_time_pass, token_of};
 use crate::support::{SECOND, command, crontab, millis};
@@ -32,18 +33,45 @@ async fn jobs_of_an_old_and_the_current_version_never_overlap_and_tokens_grow() 
         let network = Proxy::start(servers[2].addr()).await;
         network.set(mode);
         urls[2] = format!("redis://{}", network.addr());
-        assert_versions_take_turns(&urls).await?;
+        assert_versions_take_turns(&urls, ["off"; 2]).await?;
     }
     Ok(())
 }
 
-async fn assert_versions_take_turns(urls: &[String]) -> anyhow::Result<()> {
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn an_old_and_the_current_version_take_turns_on_a_cluster() -> anyhow::Result<()> {
+    let (three, one) = tokio::try_join!(RedisCluster::start(), RedisCluster::of_one_shard())?;
+    assert_versions_take_turns(&[three.url()], ["off", "max-ttl"]).await?;
+    assert_versions_take_turns(&one.urls(), ["max-ttl"; 2]).await
+}
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn the_current_version_keeps_the_marker_of_an_old_one() -> anyhow::Result<()> {
+    let server = RedisServer::start().await?;
+    let urls = [server.url()];
+    let marker = || command(&server, &["GET", "redlock:fence:marker:0"]);
+    let mut run = locks::command(&programs::of_release("redlock")?, &urls);
+    run.args("run job --restart-guard max-ttl -- true".split(' '));
+    assert_status(&programs::output(run).await?, 0);
+    let written = marker().await;
+    assert_ne!(written, Reply::Nil);
+    client(&urls[0]).try_lock("job").await?.release().await?;
+    assert_versions_take_turns(&urls, ["max-ttl"; 2]).await?;
+    assert_eq!(marker().await, written);
+    Ok(())
+}
+
+/// `guards` has the restart guards of the old and of the current version.
+async fn assert_versions_take_turns(urls: &[String], guards: [&str; 2]) -> anyhow::Result<()> {
     const JOB: &str = "echo $REDLOCK_FENCE >>jobs; sleep 0.02; echo $REDLOCK_FENCE >>jobs";
     let folder = tempfile::tempdir()?;
     let versions = [programs::of_release("redlock")?, program().to_owned()];
     let host = async |number: usize| {
         for _ in 0..10 {
             let mut run = locks::command(&versions[number % 2], urls);
+            run.env("REDLOCK_RESTART_GUARD", guards[number % 2]);
             run.args(["run", "-r", "job", "--wait", "50s", "--", "sh", "-c", JOB]);
             run.current_dir(&folder);
             let output = programs::output(run).await?;

@@ -124,6 +124,7 @@ mod shared;
 /// [floor]: #why-a-counter-can-expire
 /// [restarts]: #why-a-restart-is-safe
 /// [failover]: #why-a-sentinel-failover-is-safe
+/// [shard]: #why-a-shard-is-safe
 /// [cluster]: #how-a-client-recognises-its-cluster
 /// [promises]: #promises
 /// [conditions]: #a-failover-behind-sentinels
@@ -156,6 +157,7 @@ pub mod guide {}
 /// [floor]: crate::safety#why-a-counter-can-expire
 /// [ahead]: crate::safety#limits-of-the-floor
 /// [rustls]: crate::guide#programs-that-have-rustls-already
+/// [shards]: crate::safety#the-shards-of-a-cluster
 /// [stays]: crate::safety#a-client-stays-with-its-cluster
 /// [conditions]: crate::safety#a-failover-behind-sentinels
 /// [other]: #other-kinds-of-node

@@ -70,9 +70,9 @@ const SLOW: [&str; 16] = [
     "test(/^timed::slow_writer::/)",
     // The demo gets only fixes, and the long suite has its other tests.
     "test(/^system::(control_room::)?demo::/)",
-    // nginx's timeouts, and a client's check for a replaced cluster, take a minute each. The long
-    // suite runs a rolling update behind HAProxy.
-    "test(/^system::(nginx|nodes::replaced_cluster)::/)",
+    // nginx's timeouts, a client's check for a replaced cluster, and counting the connections for
+    // a host name take a minute each. The long suite runs a rolling update behind HAProxy.
+    "test(/^system::(nginx::|nodes::replaced_cluster::|nodes::host_names::a_stable_)/)",
     // The same rules under load. The other suites check them with fewer holds and baskets.
     "test(/^system::(mass_expiry::|galera::baskets_)/)",
     // The long suite runs these on MariaDB.

@@ -70,7 +70,6 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
 
 use self::backlog::Backlog;
-pub(crate) use self::host_name::HostName;
 pub(crate) use self::pending::PendingRequest;
 pub(crate) use self::progress::ConnectProgress;
 #[cfg(feature = "redis")]
@@ -81,6 +80,8 @@ use self::stall::StallTracker;
 use self::subscriptions::{Subscriptions, UnsubscribeOnDrop};
 #[cfg(any(feature = "redis", feature = "sim"))]
 pub(crate) use self::transport::CallLimits;
+#[cfg(feature = "redis")]
+pub(crate) use self::transport::HostName;
 pub(crate) use self::transport::{
     Call, CallError, CallOptions, HandshakeOptions, Notice, Session, Transport,
 };

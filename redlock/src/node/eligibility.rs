@@ -12,7 +12,7 @@ use crate::failpoint::planted;
 use crate::node::floor::{LongCountersReason, NodeTime};
 use crate::node::marker::{ExpectedMarker, MarkerState};
 use crate::node::primary::{CONFIRMATION_TTL, Primary};
-use crate::node::{NodeInfo, Peers, Request, Response, Role, UNGUARDED_CLUSTER_WARNING};
+use crate::node::{NodeInfo, Peers, Reply, Request, Response, Role, UNGUARDED_CLUSTER_WARNING};
 use crate::protocol::resource::MAX_TTL_KEY;
 use crate::protocol::restart::{GuardReason, RestartGuardState};
 
@@ -129,7 +129,18 @@ impl Eligibility {
 
     /// Records the result of a check of the marker. A new marker is treated like a new start.
     pub(crate) fn record_marker(&mut self, checked: Response) {
-        let age = self.marker.record(checked, self.clock.now());
+        let age = match checked {
+            Ok(Reply::Marker(marker)) => self.marker.record_marker(*marker),
+            Ok(Reply::Shards(report)) => {
+                return self.marker.record_shards(*report, self.clock.now());
+            }
+            Ok(other) => {
+                return self
+                    .marker
+                    .record_failure(NodeError::new(Cause::Protocol, format!("{other:?}")));
+            }
+            Err(error) => return self.marker.record_failure(error),
+        };
         // The marker reveals a promotion too, so this planted bug must ignore it as well.
         if let Some(age) = age.filter(|_| !planted("fresh-promotion-ignored")) {
             let peers = self.peers.as_ref();

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::clock::Moment;
-use crate::error::{Cause, FailureKind, NodeError};
+use crate::error::{FailureKind, NodeError};
 use crate::failpoint::planted;
-use crate::node::{Reply, Response, ShardReport};
+use crate::node::ShardReport;
 
 /// How often a busy connection has the script compare all facts, which costs the server more than a
 /// lock does. A waiting client polls less often than this, so it compares them in every call.
@@ -75,25 +75,18 @@ pub(crate) struct MarkerState {
 }
 
 impl MarkerState {
-    /// Records the response to a check. If the marker is new to this client, returns the age that
-    /// the client's restart guard may count.
-    pub(crate) fn record(&mut self, checked: Response, now: Moment) -> Option<Duration> {
-        match checked {
-            Ok(Reply::Marker(marker)) => return self.record_marker(*marker),
-            Ok(Reply::Shards(report)) => {
-                *self = Self {
-                    warnings: Some(Arc::clone(&report.warnings)),
-                    shards: Some((*report, now)),
-                    ..Self::default()
-                };
-            }
-            Ok(other) => self.record_failure(NodeError::new(Cause::Protocol, format!("{other:?}"))),
-            Err(error) => self.record_failure(error),
-        }
-        None
+    /// Records what a check has found on a node with hash slots.
+    pub(crate) fn record_shards(&mut self, report: ShardReport, now: Moment) {
+        *self = Self {
+            warnings: Some(Arc::clone(&report.warnings)),
+            shards: Some((report, now)),
+            ..Self::default()
+        };
     }
 
-    fn record_marker(&mut self, marker: Marker) -> Option<Duration> {
+    /// Records the marker that a check has found. If it is new to this client, returns the age that
+    /// the restart guard may count.
+    pub(crate) fn record_marker(&mut self, marker: Marker) -> Option<Duration> {
         // Trust only the age of the first marker. A later one may be old because it comes from
         // another server, or from a backup.
         let age = match &self.known {
@@ -110,7 +103,7 @@ impl MarkerState {
         age
     }
 
-    fn record_failure(&mut self, error: NodeError) {
+    pub(crate) fn record_failure(&mut self, error: NodeError) {
         let warning = match error.kind() {
             FailureKind::ForbiddenKey => FORBIDDEN_KEY_WARNING,
             FailureKind::WrongSlots => SLOTS_WARNING,

@@ -3,28 +3,17 @@
 //! After such a failover, new clients lock on the new primary. A holder that kept renewing on the
 //! old one would never notice them.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use tokio::time::{sleep, timeout};
 
 use super::spares::ATTEMPT_TIMEOUT;
-use super::transport::ReadyConnection;
+use super::transport::{HostName, ReadyConnection};
 use super::{ConnectProgress, Session, SharedState, Transport};
 
 /// How often the name is looked up.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
-
-/// The host name through which a connection was opened.
-pub(crate) struct HostName {
-    pub(crate) name: String,
-    /// The addresses that are known to lead to the connection's server.
-    pub(crate) addresses: Vec<SocketAddr>,
-    /// Returns the name's current addresses, or none if the lookup fails.
-    pub(crate) look_up: Box<dyn Fn() -> BoxFuture<'static, Vec<SocketAddr>> + Send + Sync>,
-}
 
 /// Waits until `host` leads to another server than the one with `run_id`, and returns a connection
 /// to it. Without a run id, every new address counts as another server.

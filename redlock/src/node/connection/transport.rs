@@ -1,5 +1,6 @@
 //! The interface between a worker and its server, implemented for both real and simulated servers.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::progress::ConnectStep;
-use super::{ConnectProgress, HostName, PendingRequest};
+use super::{ConnectProgress, PendingRequest};
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::marker::ExpectedMarker;
@@ -47,6 +48,15 @@ pub(crate) struct CallOptions {
     /// counters.
     pub(crate) time: Option<u64>,
     pub(crate) marker: Option<ExpectedMarker>,
+}
+
+/// The host name through which a connection was opened.
+pub(crate) struct HostName {
+    pub(crate) name: String,
+    /// The addresses that are known to lead to the connection's server.
+    pub(crate) addresses: Vec<SocketAddr>,
+    /// Returns the name's current addresses, or none if the lookup fails.
+    pub(crate) look_up: Box<dyn Fn() -> BoxFuture<'static, Vec<SocketAddr>> + Send + Sync>,
 }
 
 /// A connection that is ready for requests.

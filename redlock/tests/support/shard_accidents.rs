@@ -139,7 +139,7 @@ impl Scene {
             Accident::FlushAfterResharding | Accident::FlushOfNewShard => {
                 let target = self.cluster.shards().len() - 1;
                 let accident = async {
-                    let mut keys = primary.keys("redlock:marker:*").await;
+                    let mut keys = primary.keys("redlock:marker:{*}").await;
                     keys.truncate(4);
                     keys.push(KEY.to_owned());
                     move_slots_of(&self.cluster, &keys, 0, target).await;

@@ -100,8 +100,16 @@ fn describe_votes(preflight: &Preflight) -> String {
         1 if all == 1 => "the only node votes".to_owned(),
         _ if voting == all => format!("all {all} nodes vote"),
         _ if votes.has_quorum() => format!("{voting} of {all} nodes vote, which is enough"),
+        _ if preflight.nodes.iter().any(is_cluster_under_guard) => {
+            format!("{voting} of {all} nodes vote on every name: some or all locks must wait")
+        }
         _ => format!("{voting} of {all} nodes vote: no lock can be taken"),
     }
+}
+
+/// Whether `node` is a whole cluster of which at least one shard is under the restart guard.
+fn is_cluster_under_guard(node: &NodePreflight) -> bool {
+    node.node.contains("+cluster://") && matches!(node.ineligible, Some(Cause::Quarantined { .. }))
 }
 
 fn preflight_json(preflight: &Preflight) -> Value {

@@ -41,6 +41,9 @@ fn is_response_truncated(error: &RedisError) -> bool {
     error.kind() == ErrorKind::Parse && error.to_string().contains("end of input")
 }
 
+const HASH_TAG_ADVICE: &str = "on a cluster, names of one lock need a common hash tag, as in \
+    `{7}:a` and `{7}:b`, and no name may have a stray brace";
+
 /// Converts `error`, and removes the `login` from its text.
 pub(super) fn to_redacted_node_error(
     error: &RedisError,
@@ -54,9 +57,7 @@ pub(super) fn to_redacted_node_error(
     let password = login.and_then(RedisConnectionInfo::password);
     let text = without_login(&error.to_string(), user, password);
     let advice = match error.code() {
-        _ if is_cross_slot(error) => {
-            Some("on a cluster, names of one lock need a common hash tag: `{7}:a` and `{7}:b`")
-        }
+        _ if is_cross_slot(error) => Some(HASH_TAG_ADVICE),
         Some("MOVED") if !is_cluster_routed => Some("the server is only one part of a cluster"),
         _ => None,
     };

@@ -8,6 +8,9 @@
 --
 --   11102 0 run_id:5f0c... master_replid2:9be1... evicted_keys:0
 --
+-- Like `redlock:max_ttl` on a plain server, the key of the first copy followed by `:longest` holds
+-- the longest guard that any client has recently announced. A new marker starts with that length.
+--
 -- Every call ends with three more arguments:
 --
 --   tags   hash tags of slots that the shard owns, such as '3 7 11'
@@ -21,7 +24,8 @@
 -- A call without requests is a check. ARGV[3] is then the length to store instead of `guard`, and
 -- ARGV[4] is the `run_id` that the client has last seen at this address, or empty. It returns:
 --
---   the refusal, or false  GUARD, the time left, and 'start' or 'loss'
+--   the refusal, or false  GUARD, the time left, 'start' or 'loss', and 1 if another client
+--                          has prolonged the guard, or else 0
 --                          NOCOPY and the server's error, if no copy can be read
 --                          NOMARKER and the server's error, if no copy can be written
 --   the line of `run_id`, or false
@@ -99,7 +103,7 @@ if not is_clear then
   local function refusal_during_guard(length, age)
     if age < length then
       local reason = uptime and uptime <= age + 2000 and 'start' or 'loss'
-      return string.format('GUARD %.0f %s', length - age, reason)
+      return string.format('GUARD %.0f %s %d', length - age, reason, length > guard and 1 or 0)
     end
   end
 
@@ -170,6 +174,18 @@ if not is_clear then
     return not is_stored and failure
   end
 
+  -- Stores `length` at `key` for twice as long, unless the key has a larger number. Returns the
+  -- larger of the two.
+  local function announce(key, length)
+    local stored = tonumber(try('GET', key)) or 0
+    if stored <= length then
+      local ttl = string.format('%.0f', math.max(2 * length, 20000))
+      try('PEXPIRE', key, ttl)
+      try('SET', key, string.format('%.0f', length), 'PX', ttl)
+    end
+    return math.max(stored, length)
+  end
+
   -- Brings the marker up to date. Returns why the shard may not grant locks, or nothing if it may.
   local function check_copies(promotion)
     local evictions = info_line('stats', 'evicted_keys')
@@ -183,11 +199,15 @@ if not is_clear then
     local wanted_length = is_check and tonumber(ARGV[3]) or guard
     if is_check and run and ARGV[4] ~= '' and ARGV[4] ~= run then
       -- Another server has taken over the address, so the age of its marker proves nothing.
-      age, length, found.current = 0, math.max(length or 0, wanted_length), {}
+      age, length, found.current = 0, nil, {}
     elseif not age then
       age = level == 'first' and math.min(uptime_if_unused(evictions), found.stale_age) or 0
-      length = wanted_length
-    elseif age < length then
+    end
+    if is_check or not length then
+      local longest = announce(found.keys[1] .. ':longest', wanted_length)
+      length = length or longest
+    end
+    if age < length then
       -- While the guard runs, a client with longer leases prolongs it for all.
       length = math.max(length, wanted_length)
     end

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use testkit::{RedisCluster, RedisServer, Reply, Restart, eventually};
 
 use crate::support::accidents::set_policy;
-use crate::support::cli::{assert_status, output, script, stderr};
+use crate::support::cli::{assert_status, output, script, stderr, stdout};
 use crate::support::users::run_with_url;
 use crate::support::{SECOND, command};
 
@@ -109,6 +109,13 @@ async fn a_lone_job_waits_for_a_flushed_shard_and_a_skipping_one_sees_its_holder
     command(shard, &["FLUSHALL"]).await;
     hold(shard, "{b}:held").await;
     assert_status(&run("{b}:held --if-held skip").await, 0);
+    let preflight =
+        run_with_url(&cluster.url(), &["preflight", "--restart-guard", "max-ttl"]).await;
+    assert_status(&preflight, 69);
+    assert!(
+        stdout(&preflight).contains("some or all locks must wait"),
+        "{preflight:?}"
+    );
     let ran = run("b --wait 0").await;
     assert_status(&ran, 1);
     assert!(stderr(&ran).contains("despite --wait"), "{ran:?}");

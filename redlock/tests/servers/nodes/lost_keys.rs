@@ -2,10 +2,9 @@
 
 use futures_util::future::join_all;
 use redlock::{Builder, Cause, LockError, Redlock, RestartGuard};
-use testkit::{PATIENCE, RedisServer, Reply, eventually};
+use testkit::{PATIENCE, RedisBuilder, RedisServer, Reply, eventually};
 
 use crate::support::accidents::{assert_no_accident_gives_a_second_holder, set_policy};
-use crate::support::full_node::fill;
 use crate::support::managed::{rewriting_proxy, sharded_database};
 use crate::support::users::{rules_of_the_guide, user};
 use crate::support::{LONG_TTL, NODE_TIMEOUT, SECOND, command, is_redis_6, lock_keys, warm_up};
@@ -24,7 +23,11 @@ fn client(url: &str) -> Redlock {
 
 /// Starts a server, and returns when its uptime is longer than the restart guard of [`builder`].
 async fn aged_server() -> RedisServer {
-    let server = RedisServer::start().await.unwrap();
+    aged(RedisServer::builder()).await
+}
+
+async fn aged(settings: RedisBuilder) -> RedisServer {
+    let server = settings.start().await.unwrap();
     let observer = builder(&server.url()).observer().build().unwrap();
     // The clocks agree only to within the time of a response, so leave a second to spare.
     assert!(observer.ready(PATIENCE).await);
@@ -237,8 +240,7 @@ async fn a_marker_from_the_future_or_a_damaged_one_costs_one_restart_guard() {
 
 #[tokio::test]
 async fn a_full_node_gets_its_marker_and_votes_as_soon_as_it_has_room() {
-    let server = aged_server().await;
-    fill(&server).await;
+    let server = aged(RedisServer::builder().arg("--maxmemory").arg("1")).await;
     let redlock = client(&server.url());
     let error = redlock.try_lock("job").await.unwrap_err();
     assert!(error.to_string().contains("OOM"), "{error}");

@@ -38,11 +38,14 @@ impl ClusterBus {
             .await;
             proxies.push((text(server, &["CLUSTER", "MYID"]).await, proxy));
         }
-        for server in servers {
+        for (server, (own_id, _)) in servers.iter().zip(&proxies) {
             eventually(async || {
                 let nodes = text(server, &["CLUSTER", "NODES"]).await;
                 let is_used = |proxy: &Proxy| nodes.contains(&format!("@{}", proxy.addr().port()));
-                proxies.iter().all(|(_, proxy)| is_used(proxy))
+                // Redis 6.2 keeps showing the old port on its own line.
+                proxies
+                    .iter()
+                    .all(|(id, proxy)| id == own_id || is_used(proxy))
             })
             .await;
         }

@@ -187,7 +187,9 @@ async fn keep_explaining_wait(
     loop {
         sleep(EXPLAIN_WAIT_INTERVAL).await;
         let failures = redlock.node_failures();
-        if !failures.is_empty() && !redlock.votes().has_quorum() {
+        // A holder is the better reason, because the guard may be on another shard of a cluster.
+        let is_held = has_restart_guard(&failures) && find_holder(redlock, target).await.is_some();
+        if !failures.is_empty() && !redlock.votes().has_quorum() && !is_held {
             let causes = failures.iter().map(|failure| discriminant(&failure.cause));
             let reason = Some(WaitReason::Nodes(causes.collect()));
             if explained != reason {

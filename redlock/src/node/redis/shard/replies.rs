@@ -18,6 +18,9 @@ const UNWRITABLE: &str = "NOMARKER ";
 const UNREADABLE_ADVICE: &str = "scripts must be able to use the keys `redlock:marker:{…}` \
     without declaring them, so allow `~redlock:*`. If the service forbids that, risk a second \
     holder with --ignore-lost-keys or `Builder::ignore_lost_keys`";
+const PROLONGED_MESSAGE: &str = "another client has a longer max_ttl; if that is a mistake, stop \
+    that client, wait until its leases are over, and delete the keys redlock:marker:* on every \
+    shard";
 const NO_SERVER_LIST_WARNING: &str = "CLUSTER NODES is not permitted in scripts, so a primary \
     that is cut off can give a lock two holders; allow +cluster|nodes";
 
@@ -37,13 +40,22 @@ pub(in crate::node::redis) fn decode_refusal(text: &str) -> Option<NodeError> {
             failure.into_lasting()
         });
     }
-    let (millis, reason) = text.strip_prefix("GUARD ")?.split_once(' ')?;
-    let remaining = Duration::from_millis(millis.parse().ok()?);
-    let cause = Cause::Quarantined { remaining };
-    Some(match reason {
-        "start" => NodeError::unsent(cause, ""),
-        _ => NodeError::unsent(cause, LOST_KEYS_MESSAGE).with_kind(FailureKind::LostKeys),
-    })
+    let ["GUARD", remaining, reason, prolonged] = Vec::from_iter(text.split(' '))[..] else {
+        return None;
+    };
+    let remaining = Duration::from_millis(remaining.parse().ok()?);
+    let has_lost_keys = reason != "start";
+    let detail = [
+        has_lost_keys.then_some(LOST_KEYS_MESSAGE),
+        (prolonged != "0").then_some(PROLONGED_MESSAGE),
+    ];
+    let detail = Vec::from_iter(detail.into_iter().flatten()).join("; ");
+    let kind = if has_lost_keys {
+        FailureKind::LostKeys
+    } else {
+        FailureKind::Other
+    };
+    Some(NodeError::unsent(Cause::Quarantined { remaining }, detail).with_kind(kind))
 }
 
 /// Whether `response` shows that the script could not read or write the marker.

@@ -105,7 +105,7 @@ async fn an_old_and_unused_cluster_grants_its_first_locks_at_once_even_after_pre
             }
             locks_at_once(&client(&url), &NAMES).await;
             for shard in cluster.shards() {
-                assert_eq!(shard.keys("redlock:marker:*").await.len(), 8);
+                assert_eq!(shard.keys("redlock:marker:{*}").await.len(), 8);
             }
         });
     join_all(cases).await;
@@ -154,7 +154,7 @@ async fn a_shard_that_keeps_losing_keys_or_is_dead_holds_up_only_its_own_new_loc
     let held = redlock.lock("{b}:held").await.unwrap();
     let read = redlock.lock_shared("{b}:read").await.unwrap();
     set_policy(lossy, "volatile-ttl").await;
-    for marker in lossy.keys("redlock:marker:*").await {
+    for marker in lossy.keys("redlock:marker:{*}").await {
         command(lossy, &["DEL", &marker]).await;
     }
     let rival = client(&cluster.url());
@@ -210,6 +210,29 @@ async fn after_a_flush_a_holders_longer_guard_prolongs_a_rivals() {
     let rival = builder(&cluster.url()).ttl(SECOND).max_ttl(SECOND);
     let _second = rival.build().unwrap().lock("b").await.unwrap();
     assert!(!held.is_valid());
+}
+
+#[tokio::test]
+async fn after_a_failover_a_rival_waits_for_the_longer_lease_of_a_holder_that_is_gone() {
+    let mut cluster = RedisCluster::start().await.unwrap();
+    let replica = cluster.add_replica(0).await.unwrap();
+    let primary = &cluster.shards()[0];
+    let holder = builder(&cluster.url())
+        .ttl(12 * SECOND)
+        .max_ttl(12 * SECOND)
+        .build()
+        .unwrap();
+    assert!(holder.ready(PATIENCE).await);
+    until_replicated(primary, &replica).await;
+    drop(holder);
+    command(&replica, &["CLUSTER", "FAILOVER"]).await;
+    until_replication_shows(primary, "role:slave").await;
+    let error = client(&url_at(&[replica.addr()]))
+        .try_lock("b")
+        .await
+        .unwrap_err();
+    assert!(error.retry_after() > Some(8 * SECOND), "{error}");
+    assert!(error.to_string().contains("a longer max_ttl"), "{error}");
 }
 
 #[tokio::test]
@@ -285,7 +308,7 @@ async fn moving_slots_pauses_no_shard_even_with_the_markers_slots_or_to_a_new_sh
         let redlock = ready_client(&cluster.url()).await;
         let held = redlock.lock("{b}:held").await.unwrap();
         until_aged(&cluster.shards()[new]).await;
-        let markers = cluster.shards()[0].keys("redlock:marker:*").await;
+        let markers = cluster.shards()[0].keys("redlock:marker:{*}").await;
         let (to_old, to_new) = (
             markers[..3].to_vec(),
             [&markers[3..6], &["b".to_owned()]].concat(),
@@ -403,7 +426,7 @@ async fn a_young_copy_of_the_marker_gets_the_age_of_the_oldest() {
     command(&server, &["PEXPIRE", young, "94608000000"]).await;
     locks_at_once(&redlock, &["b"]).await;
     for other in server
-        .keys("redlock:marker:*")
+        .keys("redlock:marker:{*}")
         .await
         .iter()
         .filter(|key| *key != young)

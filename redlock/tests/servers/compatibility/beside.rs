@@ -57,7 +57,14 @@ async fn the_current_version_keeps_the_marker_of_an_old_one() -> anyhow::Result<
     assert_status(&programs::output(run).await?, 0);
     let written = marker().await;
     assert_ne!(written, Reply::Nil);
-    client(&urls[0]).try_lock("job").await?.release().await?;
+    // The uptime is in whole seconds, so a new client's guard can last a little longer.
+    let current = client(&urls[0]);
+    current
+        .lock("job")
+        .wait(3 * SECOND)
+        .await?
+        .release()
+        .await?;
     assert_versions_take_turns(&urls, ["max-ttl"; 2]).await?;
     assert_eq!(marker().await, written);
     Ok(())

@@ -241,7 +241,7 @@ pub(crate) async fn replacement_gives_second_holder(
     let _ = observer.preflight().await;
     let address = Proxy::start(old.addr()).await;
     let accident = async {
-        // The replacement must be older than a restart guard, whatever the clocks' difference.
+        // The replacement must be older than a restart guard, even if the clocks differ.
         sleep(2 * SECOND).await;
         address.lead_to(new.addr());
         old.kill().await.unwrap();

@@ -1,5 +1,5 @@
 //! Accidents in which a shard of a cluster loses a held lock, and the check that no rival gets that
-//! lock. The clients are those of [`accidents`](super::accidents).
+//! lock. The clients come from [`accidents`](super::accidents).
 
 use futures_util::future::join_all;
 use testkit::{ClusterBus, Proxy, RedisBuilder, RedisCluster, RedisServer, Restart, eventually};

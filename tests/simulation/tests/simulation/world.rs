@@ -159,6 +159,12 @@ pub(crate) async fn work(
 
 /// Readers come without a pause, so that the lock is never free. A writer must still get it.
 async fn rush(plan: &Plan, record: &Record, managers: &[(Redlock, Duration)]) {
+    // The last fault may have started a restart guard, which must not use up the writer's wait.
+    for (redlock, _) in managers {
+        if let Err(error) = redlock.lock("rush").wait(None).await {
+            record.violated(format!("a free lock is not granted: {error}"));
+        }
+    }
     record.note("readers rush in");
     let is_served = Cell::new(false);
     let is_served = &is_served;

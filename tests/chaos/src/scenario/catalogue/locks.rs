@@ -99,7 +99,7 @@ fn losing_keys(name: &'static str, about: &'static str, nodes: usize) -> Scenari
         ..stage(lost_keys)
     };
     Scenario {
-        length: Duration::from_secs(12),
+        length: Duration::from_secs(18),
         ..scenario(name, about, stage)
     }
 }
@@ -277,11 +277,12 @@ fn forgetful(world: &LockWorld) -> Vec<Choice> {
     vec![nodes(world, 10..=800, How::KillAndForget)]
 }
 
-/// Each loss is followed by a restart guard, so the next one waits until locks are granted again.
+/// Each loss is followed by a restart guard of 6 s, so the next one waits until locks are granted
+/// again.
 fn lost_keys(world: &LockWorld) -> Vec<Choice> {
     let loss = |how| {
         let nodes = world.nodes.nodes.clone();
-        Choice::new(3_300..=3_800, nodes.len(), move |first| {
+        Choice::new(6_300..=6_800, nodes.len(), move |first| {
             let mut nodes = nodes.clone();
             nodes.rotate_left(first);
             QuorumLoss::of_keys(&nodes, how)

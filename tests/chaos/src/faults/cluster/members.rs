@@ -68,6 +68,16 @@ impl Members {
         until("all servers know the new primary of a slot", agrees).await
     }
 
+    /// Waits until all servers know the replica of `primary`, or they would not elect it.
+    pub(crate) async fn until_replica_is_known(&self, primary: &RedisServer) -> anyhow::Result<()> {
+        let role = format!("slave {}", id(primary).await?);
+        for server in &self.servers {
+            let knows = || shows(server, "CLUSTER NODES", &role);
+            until("all servers know a replica", knows).await?;
+        }
+        Ok(())
+    }
+
     /// Returns the servers whose `INFO replication` has `words`.
     pub(crate) async fn showing(&self, words: &str) -> Vec<Arc<RedisServer>> {
         let mut found = Vec::new();

@@ -78,8 +78,8 @@ pub struct Hold {
     pub state: HoldState,
     /// When the locked units expire.
     pub expiry: Expiry,
-    /// Whether the hold's locked units have expired, and the order has not made up for them. Units
-    /// that were paid for before the expiry are still held.
+    /// Whether locked units of the hold have expired since the order was last replaced or
+    /// cancelled. Units that were paid for before the expiry are still held.
     pub lapsed: bool,
 }
 
@@ -174,12 +174,11 @@ impl Hold {
             (_, Some(expires_in)) => Expiry::In(expires_in),
             (_, None) => hold.expiry,
         };
-        let lapsed = change.expired_at.is_some() || (hold.lapsed && operation != Operation::Lock);
         Ok(Self {
             held,
             state,
             expiry,
-            lapsed,
+            lapsed: hold.lapsed || change.expired_at.is_some(),
             ..hold.clone()
         })
     }
@@ -234,7 +233,7 @@ impl Hold {
             },
             state: HoldState::Open,
             expiry: change.expires_in.map_or(Expiry::Never, Expiry::In),
-            lapsed: false,
+            lapsed: closed.is_some_and(|hold| hold.lapsed),
         })
     }
 }

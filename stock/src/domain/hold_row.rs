@@ -76,9 +76,6 @@ impl HoldRow {
         let units = change.quantity.get();
         if change.operation != Operation::Lock {
             row.totals = row.totals.and_then(|totals| totals.after_change(change));
-            // Only this flag lets an index find the losses among an order's closed holds.
-            row.hold.lapsed |= row.hold.state == HoldState::Closed
-                && index.is_some_and(|index| lost_units_per_hold(before)[index] > 0);
             return row;
         }
         row.ordered = (row.ordered + units).min(MAX_INTEGER);
@@ -143,15 +140,6 @@ impl HoldTotals {
         *total += units;
         (*total <= MAX_INTEGER).then_some(self)
     }
-}
-
-/// The first of an order's holds that has lost units, or may have. `holds` must be sorted by
-/// record.
-pub(super) fn first_hold_with_losses<'h>(holds: &[&'h HoldRow]) -> Option<&'h HoldRow> {
-    let variants = holds.chunk_by(is_same_variant);
-    let mut losses = variants.flat_map(|holds| holds.iter().zip(lost_units_per_hold(holds)));
-    let may_have_lost = |row: &HoldRow| row.hold.lapsed && row.totals.is_none();
-    losses.find_map(|(row, lost)| (lost > 0 || may_have_lost(row)).then_some(*row))
 }
 
 pub(super) fn is_same_variant(a: &&HoldRow, b: &&HoldRow) -> bool {

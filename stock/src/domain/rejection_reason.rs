@@ -41,8 +41,8 @@ pub enum RejectionReason {
         quantity: u64,
     },
     #[error(
-        "the hold of order {order_id} has expired, and its units have already been freed; \
-         lock them again only if the order still needs them, or else give them up with `replace`"
+        "units of order {order_id} have expired, and have already been freed; to pay, send `lines`, \
+         and to go on with the order, set its whole cart with `replace`"
     )]
     HoldExpired { order_id: OrderId },
     #[error("the record has version {version}, not {expected}: read it again")]

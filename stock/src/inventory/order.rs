@@ -189,7 +189,7 @@ impl<'a> Order<'a> {
     }
 
     /// The order was paid: reserves all its locked units. Fails with `hold_expired` if units have
-    /// expired, until you [lock](Self::lock) them again or [replace](Call::replace) the cart.
+    /// expired, until you [replace](Call::replace) the cart or [cancel](Self::cancel) the order.
     ///
     /// With [`lines`](Call::lines), a late payment succeeds too: it locks the expired units again,
     /// or fails with `insufficient_stock` or `limit_exceeded`. It never takes more than those, so a

@@ -189,8 +189,11 @@ pub(super) fn select_by_customers<'a>(
 
 /// Parses a hold with its totals, its product and its customer.
 pub(super) fn parse_hold_row(row: &Row) -> Result<HoldRow, StoreError> {
-    let hold = parse_hold(row)?;
+    let mut hold = parse_hold(row)?;
     let is_counted = row.unsigned("is_counted")? != 0;
+    let totals = is_counted.then(|| parse_totals(row)).transpose()?;
+    // Releases up to 0.2.0 have stored holds with lost units, but without the flag.
+    hold.lapsed |= totals.is_some_and(|totals| totals.lost > 0);
     // The column `ordered` is the total of all units that were locked for this hold. In holds that
     // version 0.1.0 has written, it can be too low, so report at least the units that are held now.
     let held = hold.held.locked + hold.held.reserved;
@@ -200,7 +203,7 @@ pub(super) fn parse_hold_row(row: &Row) -> Result<HoldRow, StoreError> {
         customer: row
             .optional_string("customer")?
             .map(Customer::new_unchecked),
-        totals: is_counted.then(|| parse_totals(row)).transpose()?,
+        totals,
         ordered: row.unsigned("ordered")?.max(held),
         is_placed: row.unsigned("placed")? != 0,
     })

@@ -9,8 +9,8 @@ use crate::domain::operation::Id;
 use crate::domain::request::{MAX_ORDER_RECORDS, WholeOrder};
 
 impl Draft<'_> {
-    /// Completes the lock of a whole order. A hold stays lapsed only while it has lost units, or
-    /// may have.
+    /// Completes the lock of a whole order, by settling the losses that it has made up for in other
+    /// warehouses.
     pub(super) fn finish_order_lock(&mut self, order: &WholeOrder) -> Result<(), Rejection> {
         let holds = self.holds_of(&order.order_id);
         let open = holds.iter().filter(|row| row.hold.state == HoldState::Open);
@@ -22,19 +22,9 @@ impl Draft<'_> {
         };
         let mut rows = Vec::new();
         for holds in holds.chunk_by(is_same_variant) {
-            let replaces = holds
-                .iter()
-                .any(|row| has_replaced(row) && is_locked_here(row));
-            for (row, lost) in holds.iter().zip(lost_units_per_hold(holds)) {
-                let mut settled = if replaces {
-                    with_settled_losses(row, lost)
-                } else {
-                    (*row).clone()
-                };
-                settled.hold.lapsed &= lost > 0 || row.totals.is_none();
-                if settled != **row || (replaces && row.has_lost_or_replaced_units()) {
-                    rows.push(settled);
-                }
+            let mut variant = holds.iter();
+            if variant.any(|row| has_replaced(row) && is_locked_here(row)) {
+                rows.extend(with_settled_losses(holds));
             }
         }
         if !rows.is_empty() {
@@ -46,25 +36,13 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Completes a late payment of a variant. A hold stays lapsed only while it has lost units.
+    /// Completes a late payment of a variant.
     ///
     /// Every hold with losses is written, so that two late payments conflict even if they run on
     /// different nodes of a database cluster.
     pub(super) fn settle_losses_after_late_payment(&mut self, order: &WholeOrder, variant_id: Id) {
         let holds = self.holds_of_variant(&order.order_id, variant_id);
-        let mut rows = Vec::new();
-        for (row, lost) in holds.iter().zip(lost_units_per_hold(&holds)) {
-            if row.has_lost_or_replaced_units() {
-                let before = self
-                    .state
-                    .holds
-                    .get(&(order.order_id.clone(), row.hold.key));
-                let mut row = with_settled_losses(row, lost);
-                row.hold.lapsed = lost > 0 && before.is_some_and(|tracked| tracked.row.hold.lapsed);
-                rows.push(row);
-            }
-        }
-        for row in rows {
+        for row in with_settled_losses(&holds) {
             self.put_hold(row);
         }
     }
@@ -91,13 +69,19 @@ impl Draft<'_> {
     }
 }
 
-/// Returns the row with its variant's replaced units subtracted from the lost ones, which leaves
-/// `lost`.
-fn with_settled_losses(row: &HoldRow, lost: u64) -> HoldRow {
-    let mut row = row.clone();
-    if let Some(totals) = &mut row.totals {
-        totals.lost = lost;
-        totals.replaced = 0;
+/// Returns the holds of one variant that have lost or replaced units, with the replaced units
+/// subtracted from the lost ones.
+fn with_settled_losses(holds: &[&HoldRow]) -> Vec<HoldRow> {
+    let mut settled = Vec::new();
+    for (&row, lost) in holds.iter().zip(lost_units_per_hold(holds)) {
+        if row.has_lost_or_replaced_units() {
+            let mut row = row.clone();
+            if let Some(totals) = &mut row.totals {
+                totals.lost = lost;
+                totals.replaced = 0;
+            }
+            settled.push(row);
+        }
     }
-    row
+    settled
 }

@@ -2,7 +2,7 @@
 
 use super::rejection::Rejection;
 use crate::domain::hold::{Held, Hold, HoldState, RejectionReason};
-use crate::domain::hold_row::{HoldRow, first_hold_with_losses};
+use crate::domain::hold_row::HoldRow;
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::request::{Change, MAX_CHANGES, MAX_ORDER_RECORDS, OrderKind, WholeOrder};
@@ -11,16 +11,17 @@ use crate::failpoint::planted;
 impl WholeOrder {
     /// Returns the changes of an extension, or of a move without lines: one for each hold that has
     /// units to extend or to move, sorted by record. `holds` must include at least the order's
-    /// holds that are open, are lapsed, or have lost units.
+    /// holds that are open or lapsed.
     pub(crate) fn changes_derived_from_holds(
         &self,
         holds: &[&HoldRow],
     ) -> Result<Vec<Change>, Rejection> {
         let is_extension = matches!(self.kind, OrderKind::Extend { .. });
         // Applying a payment or an extension to the other holds would hide that the order has lost
-        // units, which someone else may have bought.
+        // units, which someone else may have bought. Units that were locked since do not help,
+        // because the customer may want them in addition to the lost ones.
         if (self.kind.is_payment() || is_extension)
-            && let Some(row) = first_hold_with_losses(holds)
+            && let Some(row) = holds.iter().find(|row| row.hold.lapsed)
         {
             return Err(hold_expired_error(&row.hold));
         }

@@ -152,7 +152,7 @@ order_handler! {
     /// takes more than were locked or lost, so a second payment takes nothing.
     ///
     /// A request without lines reserves all the locked units. If units have expired, it fails with
-    /// `hold_expired` until you lock them again, or set the cart with `replace`.
+    /// `hold_expired` until you set the cart with `replace`, or cancel the order.
     reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |body, order| body.add_lines_to_call(order.reserve()),
     {"request_id": "order-45-paid", "lines": [{"sku": "TEE-M", "quantity": 2}]}
 }
@@ -207,7 +207,7 @@ order_handler! {
     ///
     /// Makes all the order's locked units expire `expires_in` seconds from now. No units move, so
     /// this works even if an item is sold out. If units have expired, the request fails with
-    /// `hold_expired` until you lock them again, or set the cart with `replace`.
+    /// `hold_expired` until you set the cart with `replace`, or cancel the order.
     extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::build_call,
     {"request_id": "order-45-extend", "expires_in": 600}
 }

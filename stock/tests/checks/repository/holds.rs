@@ -248,8 +248,8 @@ async fn a_partly_paid_hold_loses_only_its_unpaid_units_when_it_expires(subject:
     repository.change(change(Lock, 1)).await.expect("anew");
     assert_eq!(
         refused(Reserve, 2).await,
-        "hold_exceeded",
-        "of what is locked now nothing has expired"
+        "hold_expired",
+        "a lock does not undo the expiry"
     );
     repository.change(change(Reserve, 1)).await.expect("paid");
     let hold = hold_of(repository, &order).await;
@@ -261,7 +261,7 @@ async fn a_partly_paid_hold_loses_only_its_unpaid_units_when_it_expires(subject:
                 reserved: 1
             },
             HoldState::Open,
-            false
+            true
         )
     );
     reconciled_audit(store, key).await;

@@ -1,4 +1,4 @@
-//! A payment without lines never hides that the order has lost units.
+//! A payment without lines never hides that units of the order have expired.
 
 use serde_json::{Value, json};
 use testkit::eventually;
@@ -53,8 +53,14 @@ async fn assert_refused(client: &Client) {
     }
 }
 
+async fn set_cart(client: &Client, variant: u64, quantity: u64) {
+    let mut cart = line(variant, quantity);
+    cart["replace"] = json!(true);
+    order(client, "lock", cart).await.ok();
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payment_without_lines_is_refused_until_every_lost_unit_is_locked_again() {
+async fn after_an_expiry_a_payment_without_lines_is_refused_until_the_cart_is_set() {
     for closed in [0, 300] {
         let (_backend, service) = shop(closed).await;
         let client = &service.client;
@@ -65,9 +71,43 @@ async fn a_payment_without_lines_is_refused_until_every_lost_unit_is_locked_agai
         order(client, "unlock", line(CAP, 1)).await.ok();
         order(client, "lock", line(PEN, 1)).await.ok();
         assert_refused(client).await;
+        // The customer may want this cap in addition to the expired one.
+        order(client, "lock", line(CAP, 1)).await.ok();
+        assert_refused(client).await;
+        set_cart(client, CAP, 2).await;
+        let paid = order(client, "reserve", json!({})).await.ok();
+        assert_eq!(paid["records"][0]["reserved_stock"], 2);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_lock_or_late_payment_lets_a_payment_without_lines_through() {
+    let caps = json!({"quantity": 2, "order_id": "7"});
+    for (path, body) in [
+        ("/v1/orders/7/lock", line(CAP, 2)),
+        ("/v1/stocks/1/0/lock", caps),
+        ("/v1/orders/7/reserve", line(CAP, 2)),
+    ] {
+        let (_backend, service) = shop(0).await;
+        let client = &service.client;
+        client.post(path, body).await.ok();
+        assert_refused(client).await;
+        order(client, "cancel", json!({})).await.ok();
         order(client, "lock", line(CAP, 1)).await.ok();
         order(client, "reserve", json!({})).await.ok();
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_payment_gets_no_unit_that_was_locked_again() {
+    let (_backend, service) = shop(0).await;
+    let client = &service.client;
+    order(client, "lock", line(CAP, 2)).await.ok();
+    order(client, "reserve", line(CAP, 2)).await.ok();
+    let second = order(client, "reserve", line(CAP, 2)).await;
+    second.is_problem(409, "hold_exceeded");
+    let caps = client.get("/v1/stocks/1/0").await.ok();
+    assert_eq!(caps["reserved_stock"], 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -76,9 +116,9 @@ async fn setting_the_cart_gives_up_lost_units_that_an_earlier_release_has_stored
         let (backend, service) = shop(closed).await;
         backend.run_sql("UPDATE stock_holds SET lapsed = 0").await;
         assert_refused(&service.client).await;
-        let mut cart = line(PEN, 1);
-        cart["replace"] = json!(true);
-        order(&service.client, "lock", cart).await.ok();
+        order(&service.client, "lock", line(CAP, 2)).await.ok();
+        assert_refused(&service.client).await;
+        set_cart(&service.client, PEN, 1).await;
         order(&service.client, "reserve", json!({})).await.ok();
     }
 }

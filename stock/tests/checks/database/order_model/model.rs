@@ -91,10 +91,7 @@ impl Model {
             self.hold(id, key).time = Some(time);
         }
         self.check_limits(id, lines)?;
-        let holds = &mut self.order(id).holds;
-        for hold in holds.values_mut() {
-            hold.lapsed &= hold.lost > 0;
-        }
+        let holds = &self.order(id).holds;
         let lost = holds.iter().map(|(key, hold)| (*key, hold.lost));
         Ok(lost.filter(|(_, units)| *units > 0).collect())
     }
@@ -129,7 +126,7 @@ impl Model {
     pub(super) fn move_all(&mut self, id: u64, verb: &'static str) -> Result<(), Refused> {
         let holds = self.order(id).holds.clone();
         let has_lapsed = holds.values().any(|hold| hold.lapsed);
-        if verb == "reserve" && holds.values().any(|hold| hold.lost > 0) {
+        if verb == "reserve" && has_lapsed {
             return Err("hold_expired");
         }
         if holds.values().all(|hold| hold.movable(verb) == 0) {
@@ -197,7 +194,6 @@ impl Model {
     }
 
     fn pay_late(&mut self, id: u64, line: &Line, mut missing: u64) -> Result<(), Refused> {
-        let before = self.holds_in(id, line.variant, &[]);
         let mut lost_in = self.holds_in(id, line.variant, &line.warehouses);
         if !line.warehouses.is_empty() {
             match self.lock_line(id, line, missing) {
@@ -215,10 +211,6 @@ impl Model {
             self.change(id, key, "lock", units);
             self.change(id, key, "reserve", units);
             missing -= units;
-        }
-        for (key, earlier) in before {
-            let hold = self.hold(id, key);
-            hold.lapsed = earlier.lapsed && hold.lost > 0;
         }
         Ok(())
     }
@@ -368,8 +360,7 @@ impl Hold {
         if verb != "return" {
             self.ended_by_expiry = verb == "expire" && self.reserved == 0;
         }
-        let is_closed_with_losses = self.locked + self.reserved == 0 && self.lost > 0;
-        self.lapsed = verb == "expire" || is_closed_with_losses || (self.lapsed && verb != "lock");
+        self.lapsed |= verb == "expire";
         self.time = self.time.filter(|_| self.locked > 0);
     }
 }

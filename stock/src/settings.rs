@@ -7,6 +7,8 @@
 )]
 
 #[cfg(feature = "service")]
+mod age;
+#[cfg(feature = "service")]
 mod base;
 #[cfg(feature = "service")]
 mod environment;
@@ -27,6 +29,7 @@ pub use self::repository_kind::RepositoryKind;
 pub(crate) use self::secret::Secret;
 #[cfg(feature = "service")]
 pub(crate) use self::{
+    age::parse_age,
     base::DEFAULT_DATABASE,
     environment::{SettingValue, setting_values, without_unusable_variables},
     repository_kind::parse_repository,

@@ -1,7 +1,5 @@
 //! `stock logs prune`: deletes old log entries and closed holds.
 
-use std::fs::File;
-use std::io::{self, IsTerminal as _, Write as _};
 use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
@@ -9,9 +7,9 @@ use clap::{Args, Subcommand};
 use indicatif::HumanCount;
 
 use super::admin::open_existing_store;
-use super::output::{eprint_line, print_line, spinner};
+use super::output::{print_line, spinner};
 use super::show_only_settings;
-use crate::settings::{Settings, SettingsError};
+use crate::settings::{Settings, SettingsError, parse_age};
 use crate::store::pruning::{MAX_CLOCK_DIFFERENCE, earlier_clock_time};
 use crate::store::{Store, StoreError};
 
@@ -27,7 +25,7 @@ pub(crate) enum Logs {
 #[derive(Debug, Args)]
 pub(crate) struct Prune {
     /// Delete anything older than this: 2026-01-31, 2026-01-31T12:00:00Z (UTC), or an age such as
-    /// 90d (m means minutes).
+    /// 90d or 6months.
     #[arg(long, value_parser = parse_cutoff)]
     before: Cutoff,
     #[command(flatten)]
@@ -38,11 +36,7 @@ pub(crate) struct Prune {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Cutoff {
     Time(SystemTime),
-    Age {
-        age: Duration,
-        /// The number before an `m` that was read as minutes, but may be meant as months.
-        doubtful_minutes: Option<String>,
-    },
+    Age(Duration),
 }
 
 impl Logs {
@@ -53,13 +47,6 @@ impl Logs {
 
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
         let Self::Prune(Prune { before, .. }) = self;
-        if let Cutoff::Age {
-            doubtful_minutes: Some(minutes),
-            ..
-        } = before
-        {
-            confirm_minutes_on_terminal(minutes)?;
-        }
         let (url, store) = open_existing_store(settings).await?;
         let before = match *before {
             Cutoff::Time(time) => {
@@ -70,7 +57,7 @@ impl Logs {
                 ensure_past(time, now)?;
                 time_unless_in_future(time, earlier_clock_time(now))
             }
-            Cutoff::Age { age, .. } => {
+            Cutoff::Age(age) => {
                 let time = store.time_at_age(age).await;
                 Some(time.with_context(|| url.to_string())?)
             }
@@ -89,57 +76,13 @@ impl Logs {
 }
 
 /// Parses a date, a time or an age.
-fn parse_cutoff(text: &str) -> Result<Cutoff, &'static str> {
+fn parse_cutoff(text: &str) -> Result<Cutoff, String> {
     let midnight = format!("{text}T00:00:00Z");
     humantime::parse_rfc3339_weak(text)
         .or_else(|_| humantime::parse_rfc3339_weak(&midnight))
         .map(Cutoff::Time)
-        .or_else(|_| {
-            let doubtful_minutes = minutes_that_may_be_months(text);
-            humantime::parse_duration(text).map(|age| Cutoff::Age {
-                age,
-                doubtful_minutes,
-            })
-        })
-        .map_err(|_| "expected 2026-01-31, 2026-01-31T12:00:00Z or an age like 90d")
-}
-
-/// Finds a bare `m`, which backup tools read as months. After hours, it can only mean minutes.
-fn minutes_that_may_be_months(age: &str) -> Option<String> {
-    let numbers = age.split(|c: char| !c.is_ascii_digit() && c != '.');
-    let units = age.split(|c: char| !c.is_alphabetic());
-    let parts = numbers
-        .filter(|number| !number.is_empty())
-        .zip(units.filter(|unit| !unit.is_empty()));
-    let mut before_hours = parts.take_while(|(_, unit)| !unit.starts_with('h'));
-    let (number, _) = before_hours.find(|(_, unit)| *unit == "m")?;
-    Some(number.to_owned())
-}
-
-/// Fails unless the user confirms. Without a terminal, there is no user to ask.
-fn confirm_minutes_on_terminal(minutes: &str) -> anyhow::Result<()> {
-    if !io::stdin().is_terminal() {
-        return Ok(());
-    }
-    let question = format!(
-        "In --before, m means minutes. Write {minutes}months for months, or {minutes}min to skip \
-         this question.\nPrune by minutes? It cannot be undone. [y/N]"
-    );
-    // Ask on the terminal itself, because the output may go to a file.
-    let terminal = File::options().write(true).open("/dev/tty");
-    if terminal
-        .and_then(|mut terminal| write!(terminal, "{question} "))
-        .is_err()
-    {
-        eprint_line(question);
-    }
-    let mut answer = String::new();
-    io::stdin()
-        .read_line(&mut answer)
-        .context("cannot read the answer")?;
-    let is_confirmed = ["y", "yes"].contains(&&*answer.trim().to_lowercase());
-    anyhow::ensure!(is_confirmed, "nothing was pruned");
-    Ok(())
+        .or_else(|_| parse_age(text).map(Cutoff::Age))
+        .map_err(|advice| format!("{advice}, or a time such as 2026-01-31 or 2026-01-31T12:00:00Z"))
 }
 
 /// Returns the time up to which to prune, or `None` if `time` is in the future. Pruning up to `now`
@@ -186,24 +129,7 @@ mod tests {
         let time = |seconds| Cutoff::Time(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds));
         assert_eq!(parse_cutoff("1970-01-02"), Ok(time(86_400)));
         assert_eq!(parse_cutoff("1970-01-01T00:00:01Z"), Ok(time(1)));
-        for (text, minutes, doubtful_minutes) in [
-            ("1h", 60, None),
-            ("6min", 6, None),
-            ("1h30m", 90, None),
-            ("6m", 6, Some("6")),
-            ("2.0m", 2, Some("2.0")),
-            ("1d 6 m", 1_446, Some("6")),
-        ] {
-            let age = Duration::from_secs(60 * minutes);
-            let doubtful_minutes = doubtful_minutes.map(str::to_owned);
-            assert_eq!(
-                parse_cutoff(text),
-                Ok(Cutoff::Age {
-                    age,
-                    doubtful_minutes
-                })
-            );
-        }
+        assert_eq!(parse_cutoff("1h"), Ok(Cutoff::Age(Duration::from_hours(1))));
         for nonsense in ["", "yesterday", "2026-13-01", "-1d"] {
             assert!(parse_cutoff(nonsense).is_err(), "{nonsense}");
         }

@@ -14,12 +14,13 @@ use http::HeaderValue;
 use redlock::RestartGuard;
 use redlock::internals::split_urls;
 
+use super::age::parse_age_of_at_least_an_hour;
 use super::error::SettingsError;
 use super::repository_kind::{RepositoryKind, parse_repository};
 use super::secret::Secret;
 use super::values::{
-    LogFormat, TlsFiles, number_parser, parse_address, parse_age_of_at_least_an_hour, parse_choice,
-    parse_host, parse_origin, parse_restart_guard, parse_switch, seconds_parser,
+    LogFormat, TlsFiles, number_parser, parse_address, parse_choice, parse_host, parse_origin,
+    parse_restart_guard, parse_switch, seconds_parser,
 };
 use crate::redis_address::{RedisAddress, is_bare_host};
 use crate::store::url::ALLOWED;
@@ -99,8 +100,8 @@ pub struct Settings {
     /// as a SKU, which covers all its warehouses, or as VARIANT/WAREHOUSE ids. Requires REDIS_HOST
     #[arg(long, env = "STOCK_CACHE_WARM", value_delimiter = ',')]
     pub cache_warm: Vec<OsString>,
-    /// Age at which log entries and closed holds are deleted, such as 90d (at least 1h; m means
-    /// minutes) [default: never]. If a client retries a request after that time, it is applied
+    /// Age at which log entries and closed holds are deleted, such as 90d or 6months (at least
+    /// 1h) [default: never]. If a client retries a request after that time, it is applied
     /// again
     #[arg(long, env = "STOCK_RETENTION", value_parser = parse_age_of_at_least_an_hour)]
     pub retention: Option<Duration>,

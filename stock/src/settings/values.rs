@@ -73,23 +73,26 @@ pub(crate) fn seconds_parser(
     }
 }
 
-/// Parses an age of at least an hour.
-pub(super) fn parse_age_of_at_least_an_hour(text: &str) -> Result<Duration, String> {
-    let age = humantime::parse_duration(text)
-        .ok()
-        .filter(|age| *age >= Duration::from_secs(3_600));
-    age.ok_or_else(|| "expected an age of at least 1h, for example 90d".to_owned())
-}
-
-/// Parses the name of a file. Rejects a URL, whose password later messages would show.
+/// Parses the name of a file. Rejects a URL or a variable, whose password later messages would
+/// show.
 pub(crate) fn file_parser() -> impl clap::builder::TypedValueParser<Value = PathBuf> {
     use clap::builder::{PathBufValueParser, TypedValueParser as _};
 
     PathBufValueParser::new().try_map(|path| {
-        let is_url = path.to_string_lossy().contains("://");
-        (!is_url)
-            .then_some(path)
-            .ok_or("expected a file, not a URL")
+        let text = path.to_string_lossy();
+        let is_variable = |name: &str| name.chars().all(|c| c.is_ascii_uppercase() || c == '_');
+        if text.contains("://") {
+            return Err("expected a file, not a URL");
+        }
+        if text
+            .split_once('=')
+            .is_some_and(|(name, _)| is_variable(name))
+        {
+            return Err(
+                "expected a file; put a variable before `stock`, or ./ before a file's name",
+            );
+        }
+        Ok(path)
     })
 }
 

@@ -7,8 +7,8 @@ pub use crate::manager::votes::Votes;
 pub use crate::node::redis::TlsFiles;
 #[cfg(feature = "redis")]
 pub use crate::node::redis::{
-    address_and_database, has_tls, hide_secret_arguments, is_plain, may_be_secret, script,
-    shown_url, split_urls, without_login,
+    address_and_database, has_tls, hide_assigned_value, hide_secret_arguments, is_plain,
+    may_be_secret, script, shown_url, split_urls, without_login,
 };
 #[cfg(feature = "internals")]
 pub use crate::node::suite::{ask, conformance};

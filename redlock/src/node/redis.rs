@@ -47,8 +47,8 @@ use self::threads::BlockingThreads;
 pub use self::tls::TlsFiles;
 use self::url::{NodeName, UrlKind};
 pub use self::url::{
-    address_and_database, has_tls, hide_secret_arguments, is_plain, may_be_secret, shown_url,
-    split_urls, without_login,
+    address_and_database, has_tls, hide_assigned_value, hide_secret_arguments, is_plain,
+    may_be_secret, shown_url, split_urls, without_login,
 };
 use crate::clock::Clock;
 use crate::error::{Cause, ConfigError, NodeError};

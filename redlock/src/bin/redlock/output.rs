@@ -7,6 +7,7 @@ use std::fmt::Display;
 use std::io::{self, Write as _};
 use std::time::Duration;
 
+use redlock::internals::hide_assigned_value;
 use redlock::{Cause, LockError, LossReason, NodeFailure, TtlProblem};
 use serde_json::{Map, Value, json};
 
@@ -254,6 +255,7 @@ impl FatalError {
         } else {
             String::new()
         };
+        let program = hide_assigned_value(program).unwrap_or_else(|| program.to_owned());
         if error.kind() == NotFound {
             let message = format!("`{program}`: command not found{hint}");
             return Self::new(COMMAND_NOT_FOUND, "not_found", message);

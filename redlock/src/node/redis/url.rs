@@ -13,7 +13,9 @@ mod text;
 use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo};
 use url::{Position, Url};
 
-pub use self::masking::{hide_secret_arguments, is_plain, may_be_secret, shown_url, without_login};
+pub use self::masking::{
+    hide_assigned_value, hide_secret_arguments, is_plain, may_be_secret, shown_url, without_login,
+};
 pub(super) use self::name::NodeName;
 pub use self::text::{has_tls, split_urls};
 use self::text::{has_words_after_address, keep_tls, scheme};

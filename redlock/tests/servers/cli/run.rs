@@ -330,7 +330,7 @@ async fn run_exits_with_127_or_126_when_the_job_cannot_be_started() {
     for (program, status, reason) in [
         ("redlock-no-such-command", 127, "not found\n"),
         ("true && true", 127, "sh -c"),
-        ("NAME=value", 127, "not use a shell"),
+        ("NAME=secret", 127, "not use a shell"),
         ("-c", 127, "not use a shell"),
         (&"true; ".repeat(50), 126, "not use a shell"),
         ("/dev/null", 126, "cannot be started"),
@@ -339,7 +339,7 @@ async fn run_exits_with_127_or_126_when_the_job_cannot_be_started() {
         assert_status(&output, status);
         let message = stderr(&output);
         assert!(
-            message.contains(program) && message.contains(reason),
+            message.contains(&program.replace("secret", "***")) && message.contains(reason),
             "{message}"
         );
         assert_eq!(lock_keys(&servers).await, [""; 0]);

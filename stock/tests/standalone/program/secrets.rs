@@ -115,3 +115,38 @@ async fn a_usage_error_shows_an_ordinary_argument_and_numbers_a_hidden_one() {
         assert!(said.contains(words) && !said.contains(&secret), "{said}");
     }
 }
+
+#[tokio::test]
+async fn a_stray_assignment_never_shows_its_value() {
+    let folder = TempDir::new().unwrap();
+    let secret = PASSWORD_ENDS.concat();
+    assert!(run(&folder, &["migrate"], &[]).await.status.success());
+    for name in [
+        "DATABASE_PASSWORD",
+        "REDIS_PASSWORD",
+        "STOCK_API_TOKEN",
+        "DB_PASS",
+    ] {
+        let assignment = format!("{name}={secret}");
+        for command in [
+            &[][..],
+            &["serve"],
+            &["serve", "--no-migrate"],
+            &["serve", "--bind"],
+            &["import"],
+            &["import", "list.csv"],
+            &["backup"],
+            &["restore"],
+            &["residents", "release"],
+            &["logs", "prune", "--before"],
+        ] {
+            let output = run(&folder, &[command, &[&assignment]].concat(), &[]).await;
+            let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            let is_masked = said.contains(&format!("'{name}=***'")) && !said.contains(&secret);
+            assert!(is_masked, "{command:?}: {said}");
+            assert_eq!(output.status.code(), Some(2), "{command:?}: {said}");
+        }
+    }
+    let output = run(&folder, &["backup", "day=8.db"], &[]).await;
+    assert!(output.status.success(), "{output:?}");
+}

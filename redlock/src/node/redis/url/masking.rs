@@ -37,8 +37,17 @@ pub fn may_be_secret(argument: &str) -> bool {
         .any(|sign| argument.contains(sign))
 }
 
+/// Returns `NAME=***` for `NAME=value`, which may be a misplaced variable with a password. Returns
+/// `None` if the argument has no `=`.
+#[must_use]
+pub fn hide_assigned_value(argument: &str) -> Option<String> {
+    let (name, _) = argument.split_once('=')?;
+    Some(format!("{name}=***"))
+}
+
 /// Hides the `quoted` texts in a usage error if they may be secret, or are part of an argument
-/// that follows one of the `secret_flags`. Says which of the `arguments` it has hidden.
+/// that follows one of the `secret_flags`. Says which of the `arguments` it has hidden. Of an
+/// assignment such as `PASSWORD=secret`, hides the value.
 #[must_use]
 pub fn hide_secret_arguments(
     mut message: String,
@@ -65,8 +74,12 @@ pub fn hide_secret_arguments(
             others.push(value);
         }
     }
-    for text in quoted.filter(|text| !text.is_empty() && !others.contains(&&**text)) {
+    for text in quoted.filter(|text| !text.is_empty()) {
         let shown = match secrets.iter().find(|(_, secret)| secret.contains(&text)) {
+            _ if others.contains(&&*text) => match hide_assigned_value(&text) {
+                Some(assignment) => format!("'{assignment}'"),
+                None => continue,
+            },
             Some((number, _)) => format!("'***' (argument {number})"),
             None if may_be_secret(&text) => "'***'".to_owned(),
             None => continue,

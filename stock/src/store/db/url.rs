@@ -225,16 +225,12 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
     // Replace the driver's error message, because it may contain a secret from the URL.
     let mut options: MySqlConnectOptions =
         with_first_host.parse().map_err(|_| UNREADABLE_MESSAGE)?;
-    let parameter = |names: [&str; 2]| {
-        let pairs = url
-            .query_pairs()
-            .filter(|(name, _)| names.contains(&&**name));
-        pairs.last().map(|(_, value)| value.into_owned())
-    };
-    let authorities = parameter(["ssl-ca", "sslca"]).map(PathBuf::from);
-    // The driver's default mode would ignore the file, and accept any certificate or none.
-    if authorities.is_some() && parameter(["ssl-mode", "sslmode"]).is_none() {
-        options = options.ssl_mode(MySqlSslMode::VerifyIdentity);
+    let files = url
+        .query_pairs()
+        .filter(|(name, _)| name == "ssl-ca" || name == "sslca");
+    let authorities = files.last().map(|(_, file)| PathBuf::from(&*file));
+    if authorities.is_some() {
+        options = with_verification(options)?;
     }
     // Turn off the driver's statement log, because statements contain hundreds of rows.
     Ok(MySqlUrl {
@@ -244,6 +240,18 @@ fn parse_mysql_url(text: &str) -> Result<MySqlUrl, String> {
         shown_once_accepted: Arc::default(),
         authorities,
     })
+}
+
+/// Makes the driver verify the server. In its weaker modes it would ignore `ssl-ca`, and accept any
+/// certificate.
+fn with_verification(options: MySqlConnectOptions) -> Result<MySqlConnectOptions, &'static str> {
+    match options.get_ssl_mode() {
+        MySqlSslMode::Disabled => {
+            Err("it has both `ssl-ca` and ssl-mode=DISABLED; remove one of them")
+        }
+        MySqlSslMode::VerifyCa => Ok(options),
+        _ => Ok(options.ssl_mode(MySqlSslMode::VerifyIdentity)),
+    }
 }
 
 fn parse_sqlite_url(rest: &str) -> Result<SqliteUrl, String> {

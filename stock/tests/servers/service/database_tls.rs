@@ -146,8 +146,26 @@ async fn ssl_ca_alone_verifies_the_server() {
         "`ssl-ca` cannot be read",
     )
     .await;
-    let unverified = url(&server, "/nowhere.pem&ssl-mode=REQUIRED");
-    assert_eq!(migrate(&unverified, &[]).await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ssl_ca_verifies_the_server_next_to_a_weaker_mode() {
+    let [right, wrong] = [Certificates::new(), Certificates::new()];
+    let server = right.server().await;
+    let url = |parameters: &str, certificates: &Certificates| {
+        let file = certificates.authority();
+        format!("{}?{parameters}={file}", server.url("test"))
+    };
+    for parameters in [
+        "ssl-mode=REQUIRED&ssl-ca",
+        "ssl-mode=PREFERRED&ssl-ca",
+        "sslmode=required&sslca",
+    ] {
+        assert_fails(&url(parameters, &wrong), &[], "unknown authority").await;
+        assert_eq!(migrate(&url(parameters, &right), &[]).await, None);
+    }
+    let disabled = url("ssl-mode=DISABLED&ssl-ca", &right);
+    assert_fails(&disabled, &[], "remove one of them").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -227,7 +245,9 @@ mod containers {
                 .success()
         );
         let url = |mode| format!("{}?ssl-mode={mode}&ssl-ca={file}", server.url("test"));
-        assert_fails(&url("VERIFY_IDENTITY"), &[], "The one that MySQL generates").await;
+        for mode in ["VERIFY_IDENTITY", "REQUIRED", "PREFERRED"] {
+            assert_fails(&url(mode), &[], "The one that MySQL generates").await;
+        }
         assert_eq!(
             migrate(&url("VERIFY_CA"), &[("SSL_CERT_FILE", &file)]).await,
             None
@@ -242,7 +262,8 @@ mod containers {
             .query("", "SET GLOBAL require_secure_transport = ON")
             .await
             .unwrap();
-        assert_fails(&url("DISABLED"), &[], "remove ssl-mode=DISABLED").await;
+        let plain = format!("{}?ssl-mode=DISABLED", server.url("test"));
+        assert_fails(&plain, &[], "remove ssl-mode=DISABLED").await;
     }
 }
 

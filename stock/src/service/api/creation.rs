@@ -6,9 +6,7 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::input::{
-    Body, BodyOnlyFields, BoundedList, LineCount, ListElement, PathParams, RecordPath,
-};
+use super::input::{Body, BoundedList, LineCount, ListElement, PathParams, RecordPath};
 use super::lines::convert_lines;
 use super::numbers::{IdInput, Number, optional_id};
 use crate::inventory::{self, Created};
@@ -30,10 +28,6 @@ pub(super) struct NewRecord {
 }
 
 impl LineCount for NewRecord {}
-
-impl BodyOnlyFields for NewRecord {
-    const FIELDS: &[&str] = &["product_id", "stock"];
-}
 
 /// Create a record
 ///
@@ -79,10 +73,6 @@ impl LineCount for NewRecords {
     fn line_count(&self) -> usize {
         self.records.len()
     }
-}
-
-impl BodyOnlyFields for NewRecords {
-    const FIELDS: &[&str] = &["variant_id", "warehouse_id", "product_id", "stock"];
 }
 
 /// A record to create. It needs `sku`, `variant_id` or both.

@@ -4,7 +4,6 @@
 mod body;
 mod bounded;
 mod idempotency_key;
-mod url_fields;
 
 use std::ops::RangeInclusive;
 
@@ -19,7 +18,6 @@ use utoipa::IntoParams;
 pub(super) use self::body::{Body, LineCount};
 pub(super) use self::bounded::{BoundedList, ListElement};
 pub(super) use self::idempotency_key::{IdempotencyHeaders, IdempotencyKey};
-pub(super) use self::url_fields::BodyOnlyFields;
 use crate::domain::operation::{Id, StockKey};
 use crate::service::app::App;
 use crate::service::problem::Problem;

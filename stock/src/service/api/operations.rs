@@ -13,8 +13,8 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{
-    Body, BodyOnlyFields, BoundedList, IdempotencyHeaders, IdempotencyKey, LineCount, ListElement,
-    PathParams, RecordPath,
+    Body, BoundedList, IdempotencyHeaders, IdempotencyKey, LineCount, ListElement, PathParams,
+    RecordPath,
 };
 use super::lines::{ResponseSkus, convert_lines, record_name};
 use super::numbers::{IdInput, Number, OrderIdInput};
@@ -155,17 +155,6 @@ operation_body! {
 
 impl LineCount for NewOperation {}
 
-impl BodyOnlyFields for NewOperation {
-    const FIELDS: &[&str] = &[
-        "request_id",
-        "quantity",
-        "order_id",
-        "expires_in",
-        "version",
-        "expected_stock",
-    ];
-}
-
 operation_body! {
     /// One operation in a basket. It needs either `sku` or `variant_id`.
     Part {
@@ -228,21 +217,6 @@ impl LineCount for Batch {
     fn line_count(&self) -> usize {
         self.operations.len()
     }
-}
-
-impl BodyOnlyFields for Batch {
-    const FIELDS: &[&str] = &[
-        "request_id",
-        "operations",
-        "variant_id",
-        "warehouse_id",
-        "operation",
-        "quantity",
-        "order_id",
-        "expires_in",
-        "version",
-        "expected_stock",
-    ];
 }
 
 /// Change a record

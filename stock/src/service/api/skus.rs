@@ -5,7 +5,7 @@ use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::input::{Body, BodyOnlyFields, LineCount};
+use super::input::{Body, LineCount};
 use crate::service::app::App;
 use crate::service::problem::Problem;
 
@@ -23,10 +23,6 @@ pub(super) struct Rename {
 }
 
 impl LineCount for Rename {}
-
-impl BodyOnlyFields for Rename {
-    const FIELDS: &[&str] = &["from", "to"];
-}
 
 /// A variant and its current SKU.
 #[derive(Debug, Serialize, ToSchema)]

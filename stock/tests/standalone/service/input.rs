@@ -33,109 +33,48 @@ async fn locked(running: &Running) -> serde_json::Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn body_fields_sent_in_the_url_are_rejected_and_other_parameters_are_ignored() {
-    let running = shop().await;
-    let (client, one) = (&running.client, json!({"quantity": 1}));
-    let path = format!("{LOCK}?order_id=7&utm=x&expires%5Fin=60");
-    let refused = client.post(&path, one.clone()).await;
-    refused.is_problem(422, "invalid_request");
-    assert_says(&refused, &["`order_id`", "`expires_in`", "body"]);
-
-    let line = json!({"variant_id": 1, "warehouse_id": 0, "operation": "lock", "quantity": 1});
-    let basket = json!({ "operations": [line] });
-    let refused = client.post("/v1/operations?order_id=7", basket).await;
-    assert_says(&refused, &["`order_id`", "body"]);
-    let record = json!({"product_id": 7, "stock": 1});
-    let refused = client.put("/v1/stocks/2/0?stock=5", record).await;
-    assert_says(&refused, &["`stock`", "body"]);
-    assert_eq!(locked(&running).await, 0);
-
-    let path = format!("{LOCK}?utm=x&type=1&product_id=7");
-    assert_eq!(client.post(&path, one).await.ok()["locked_stock"], 1);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn each_route_rejects_a_field_that_is_in_the_url_but_not_in_the_body() {
-    let running = shop().await;
-    for (path, fields) in [
-        (LOCK, &["request_id", "version", "expected_stock"][..]),
-        ("/v1/operations", &["variant_id", "quantity", "operation"]),
-        ("/v1/stocks", &["product_id", "warehouse_id", "stock"]),
-        ("/v1/orders/1/lock", &["expires_in", "quantity"]),
-        ("/v1/orders/1/release", &["request_id"]),
-        ("/v1/orders/1/extend", &["expires_in"]),
-    ] {
-        for field in fields {
-            let path = format!("{path}?{field}=1");
-            let refused = running.client.post(&path, json!({})).await;
-            refused.is_problem(422, "invalid_request");
-            assert_says(&refused, &[&format!("the URL has `{field}`")]);
-        }
-    }
-}
-
-fn basket_of_orders(first: &str, second: &str) -> serde_json::Value {
-    let line =
-        |order| json!({"variant_id": 1, "operation": "lock", "quantity": 1, "order_id": order});
-    json!({"operations": [line(first), line(second)]})
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn query_parameters_that_match_the_body_are_accepted() {
+async fn a_change_with_a_query_parameter_is_rejected_and_changes_nothing() {
     let running = shop().await;
     let client = &running.client;
-    let body = json!({"request_id": "a+b", "quantity": 1.0, "order_id": "7", "expires_in": 60});
-    let path = format!("{LOCK}?request_id=a%2Bb&quantity=1&order_id=7&expires_in=60&version=");
-    client.post(&path, body).await.ok();
-    let path = "/v1/operations?order_id=8&variant_id=1";
-    client.post(path, basket_of_orders("8", "8")).await.ok();
-    let path = "/v1/operations?order_id=8&order_id=9";
-    client.post(path, basket_of_orders("8", "9")).await.ok();
-    let request = client.ask(Method::POST, &format!("{LOCK}?request_id=k"));
-    let request = request.header("idempotency-key", "k");
-    let sent = request.json(&json!({"quantity": 1})).send();
-    Answer::of(sent.await.unwrap()).await.ok();
-    assert_eq!(locked(&running).await, 6);
-
-    let record = json!({"product_id": 7, "stock": 5});
-    client.put("/v1/stocks/2/0?stock=5", record).await.ok();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_query_parameter_that_contradicts_the_body_is_rejected() {
-    let running = shop().await;
-    let one = json!({"request_id": "a", "quantity": 1});
-    for (path, body) in [
-        (format!("{LOCK}?request_id=b"), one.clone()),
-        (format!("{LOCK}?quantity=1&quantity=2"), one),
-        (
-            "/v1/operations?order_id=8".into(),
-            basket_of_orders("8", "9"),
-        ),
+    let line = json!({"variant_id": 1, "operation": "lock", "quantity": 1});
+    let basket = json!({ "operations": [line] });
+    for (query, name) in [
+        ("warehouse=2", "`warehouse`"),
+        ("dry_run=true", "`dry_run`"),
+        ("dry%5Frun", "`dry_run`"),
+        ("quantity=1", "`quantity`"),
     ] {
-        let refused = running.client.post(&path, body).await;
+        let path = format!("/v1/operations?{query}");
+        let refused = client.post(&path, basket.clone()).await;
         refused.is_problem(422, "invalid_request");
-        assert_says(&refused, &["the URL has"]);
+        assert_says(&refused, &[name, "body"]);
     }
     assert_eq!(locked(&running).await, 0);
+    client.post("/v1/operations?", basket).await.ok();
 }
 
-/// Programs may have used these names for parameters of their own before they became fields.
 #[tokio::test(flavor = "multi_thread")]
-async fn query_parameters_named_like_newer_body_fields_are_ignored() {
+async fn every_route_that_changes_something_rejects_query_parameters() {
     let running = shop().await;
-    let lines = json!({"lines": [{"variant_id": 1, "quantity": 1}]});
-    let records = json!({"records": [{"sku": "MUG", "stock": 1}]});
-    for (path, body) in [
-        (LOCK, json!({"quantity": 1})),
-        ("/v1/operations", basket_of_orders("8", "9")),
-        ("/v1/orders/1/lock", lines),
-        ("/v1/orders/1/reserve", json!({})),
-        ("/v1/stocks", records),
-    ] {
-        let path = format!("{path}?reason=r&reference=d&keep=99&sku=S&warehouse_ids=5");
-        running.client.post(&path, body).await.ok();
+    let client = &running.client;
+    let description = client.get("/openapi.json").await.ok();
+    let mut routes = 0;
+    for (path, methods) in description["paths"].as_object().unwrap() {
+        let path = path.replace("{operation}", "lock");
+        let parts = path.split('/');
+        let parts = parts.map(|part| if part.starts_with('{') { "1" } else { part });
+        let path = Vec::from_iter(parts).join("/") + "?dry_run=true";
+        for method in methods.as_object().unwrap().keys() {
+            let refused = match method.as_str() {
+                "post" => client.post(&path, json!({})).await,
+                "put" => client.put(&path, json!({})).await,
+                _ => continue,
+            };
+            assert_says(&refused, &["`dry_run`"]);
+            routes += 1;
+        }
     }
+    assert!(routes >= 13, "{routes}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,14 +3,14 @@
 use std::fmt::Display;
 
 use axum::extract::{FromRequest, Request};
-use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
+use axum::http::{HeaderMap, Uri};
 use futures_util::StreamExt as _;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_path_to_error::Segment;
+use url::form_urlencoded;
 
-use super::url_fields::{BodyFieldsInUrl, BodyOnlyFields};
 use crate::domain::code::Code;
 use crate::engine::{Wait, Waits};
 use crate::service::app::{App, WritePermit};
@@ -21,10 +21,6 @@ use crate::service::problem::Problem;
 /// clients put a charset in that header.
 const COMPRESSED_CONTENT_ENCODINGS: [&str; 6] =
     ["gzip", "x-gzip", "deflate", "br", "zstd", "compress"];
-
-/// The largest invalid body, in bytes, that is parsed again to compare it with the URL's
-/// parameters.
-const MAX_INVALID_BODY_BYTES_TO_REPARSE: usize = 16 << 10;
 
 /// Windows programs put these bytes at the start of UTF-8 text.
 const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
@@ -44,27 +40,20 @@ pub(in crate::service::api) trait LineCount {
     }
 }
 
-impl<T: DeserializeOwned + BodyOnlyFields + LineCount> FromRequest<App> for Body<T> {
+impl<T: DeserializeOwned + LineCount> FromRequest<App> for Body<T> {
     type Rejection = Problem;
 
     async fn from_request(request: Request, app: &App) -> Result<Self, Problem> {
         let permit = app.acquire_write_permit(request.extensions().get().cloned())?;
         require_uncompressed_json(request.headers())?;
-        let in_url = BodyFieldsInUrl::from_request::<T>(&request);
+        reject_query_parameters(request.uri())?;
         let read = read_body(request, app.settings.base.body_limit);
         let bytes = tokio::time::timeout(app.settings.base.request_timeout, read)
             .await
             .map_err(|_| Problem::new(Code::RequestTimeout, "the body did not arrive in time"))??;
         Waits::current().begin(Wait::Database);
         let text = check_encoding_and_strip_bom(&bytes)?;
-        let body = parse(text);
-        // NOTE: the check of the URL's fields parses the body again, into a `serde_json::Value`. Do
-        // that only if the body is valid or small. Unlike `T`, a `Value` accepts lists of any
-        // length, so a large invalid body could use a lot of memory.
-        if !in_url.is_empty() && (body.is_ok() || text.len() <= MAX_INVALID_BODY_BYTES_TO_REPARSE) {
-            in_url.check_against_body(&parse(text)?)?;
-        }
-        let body: T = body?;
+        let body: T = parse(text)?;
         if let Some(memory) = &permit.memory {
             memory.grow_to_parsed(text.len(), body.line_count())?;
         }
@@ -72,6 +61,17 @@ impl<T: DeserializeOwned + BodyOnlyFields + LineCount> FromRequest<App> for Body
             reject_positional_fields(&parse(text)?)?;
         }
         Ok(Self(body, permit))
+    }
+}
+
+/// A client that sends `?warehouse=2` or `?dry_run=true` expects it to have an effect.
+fn reject_query_parameters(uri: &Uri) -> Result<(), Problem> {
+    match form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()).next() {
+        Some((name, _)) => Err(Problem::invalid(format!(
+            "the URL has `{name}`, but a change takes no query parameters; send its fields in the \
+             JSON body"
+        ))),
+        None => Ok(()),
     }
 }
 

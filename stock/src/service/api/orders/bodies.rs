@@ -9,9 +9,7 @@ use crate::domain::operation::Quantity;
 use crate::domain::request::{MAX_ORDER_RECORDS, MAX_WAREHOUSES};
 use crate::domain::sku::Sku;
 use crate::inventory::{Call, Line, LockOrder, MoveOrder, Order, RecordName};
-use crate::service::api::input::{
-    BodyOnlyFields, BoundedList, IdempotencyHeaders, LineCount, ListElement,
-};
+use crate::service::api::input::{BoundedList, IdempotencyHeaders, LineCount, ListElement};
 use crate::service::api::lines::{convert_lines, record_name};
 use crate::service::api::numbers::{IdInput, Number, OrderIdInput};
 use crate::service::problem::Problem;
@@ -119,32 +117,13 @@ impl LineCount for OrderLock {
     }
 }
 
-impl BodyOnlyFields for OrderLock {
-    const FIELDS: &[&str] = &[
-        "request_id",
-        "expires_in",
-        "replace",
-        "variant_id",
-        "warehouse_id",
-        "quantity",
-    ];
-}
-
 impl LineCount for OrderMove {
     fn line_count(&self) -> usize {
         self.lines().count_for_memory_limit()
     }
 }
 
-impl BodyOnlyFields for OrderMove {
-    const FIELDS: &[&str] = &["request_id"];
-}
-
 impl LineCount for OrderCancellation {}
-
-impl BodyOnlyFields for OrderCancellation {
-    const FIELDS: &[&str] = &["request_id"];
-}
 
 impl LineCount for OrderReturn {
     fn line_count(&self) -> usize {
@@ -152,15 +131,7 @@ impl LineCount for OrderReturn {
     }
 }
 
-impl BodyOnlyFields for OrderReturn {
-    const FIELDS: &[&str] = &["request_id"];
-}
-
 impl LineCount for OrderExtension {}
-
-impl BodyOnlyFields for OrderExtension {
-    const FIELDS: &[&str] = &["request_id", "expires_in"];
-}
 
 /// A line of an order. It needs either `sku` or `variant_id`.
 #[derive(Debug, Deserialize, ToSchema)]

@@ -107,7 +107,10 @@ fn dependencies(library: &str, features: &str) -> anyhow::Result<Vec<Dependency>
         let (name, locked) = line.split_once(" v")?;
         let is_it = |entry: &&Value| entry["name"] == name && entry["kind"].is_null();
         let requirement = declared.iter().find(is_it)?["req"].as_str()?;
-        let mut numbers: Vec<_> = requirement.strip_prefix('^')?.split('.').collect();
+        let oldest = requirement
+            .strip_prefix('^')
+            .or(requirement.strip_prefix(">="))?;
+        let mut numbers: Vec<_> = oldest.split('.').collect();
         numbers.resize(3, "0");
         Some(Dependency {
             name: name.to_owned(),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlSslMode};
+use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
 
 use super::{server, status, topology};
@@ -188,27 +188,10 @@ pub(super) async fn connect_to_any_address(
         return Err(StoreError::Unavailable(error));
     }
     let attempts = FuturesUnordered::from_iter(addresses.iter().map(|address| async {
-        let named: Option<MySqlConnectOptions> = options
-            .clone()
-            .tls_sni_servername(options.get_host())
-            .into();
-        let options = named?.host(&address.ip().to_string());
+        let named = options.clone().tls_sni_servername(options.get_host());
+        let options = named.host(&address.ip().to_string());
         Some((connect_outside_pools(&options).await.ok()?, options))
     }));
     let mut connected = pin!(attempts.filter_map(std::future::ready));
     connected.next().await.ok_or(StoreError::Unavailable(error))
-}
-
-/// Stands in for a method that sqlx 0.9.0 lacks, because a program's lock file may have that
-/// version. In later versions, the driver's own method takes precedence.
-#[allow(dead_code, reason = "only sqlx 0.9.0 needs it")]
-trait ServerName: Sized {
-    /// Returns `None` if the name must be verified, which is then impossible at a bare address.
-    fn tls_sni_servername(self, name: &str) -> Option<Self>;
-}
-
-impl ServerName for MySqlConnectOptions {
-    fn tls_sni_servername(self, _: &str) -> Option<Self> {
-        (!matches!(self.get_ssl_mode(), MySqlSslMode::VerifyIdentity)).then_some(self)
-    }
 }

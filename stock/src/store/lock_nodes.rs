@@ -46,7 +46,7 @@ impl LockNodes {
         for node in nodes {
             // Hash each node's length before its text, so that different lists cannot become the
             // same bytes.
-            hash.update(node.len().to_be_bytes());
+            hash.update((node.len() as u64).to_be_bytes());
             hash.update(node);
         }
         Self {
@@ -123,7 +123,8 @@ mod tests {
         let ttl = Duration::from_secs(10);
         let nodes = LockNodes::new(["a", "b"], ttl);
         assert_eq!(nodes, LockNodes::new(["b", "a"], ttl));
-        assert_eq!(nodes.nodes.len(), 64);
+        let stored = "3c9d591045bc8876f9d0399bbfb05c6a412096e906f73278f98406cd5dca86df";
+        assert_eq!(nodes.nodes, stored);
         for other in [
             LockNodes::new(["ab"], ttl),
             LockNodes::new(["a", "b", "b"], ttl),

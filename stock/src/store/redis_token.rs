@@ -1,5 +1,7 @@
 //! The token with which a database [claims a shared Redis](crate::redis_owner).
 
+mod location;
+
 use super::db::pool::Pool;
 use super::db::url::host_label;
 use super::facts::digest;
@@ -15,20 +17,12 @@ impl Store {
     /// A digest of where the database is. Two containers can have different files at one path.
     pub(crate) fn location(&self) -> u64 {
         let text = match (&self.url, &self.reads) {
-            (DatabaseUrl::MySql(url), Pool::MySql(server)) => {
-                let (host, database) = (host_label(&url.options), url.options.get_database());
-                format!("{:?} {host} {database:?}", server.server_name())
-            }
-            (DatabaseUrl::Sqlite(file), _) => {
-                let metadata = file.path.metadata().ok();
-                let created = metadata.as_ref().and_then(|file| file.created().ok());
-                #[cfg(unix)]
-                let created = (
-                    created,
-                    metadata.as_ref().map(std::os::unix::fs::MetadataExt::ino),
-                );
-                format!("{:?} {created:?}", file.path.canonicalize().ok())
-            }
+            (DatabaseUrl::MySql(url), Pool::MySql(server)) => location::of_server(
+                server.server_name().as_deref(),
+                &host_label(&url.options),
+                url.options.get_database(),
+            ),
+            (DatabaseUrl::Sqlite(file), _) => location::of_file(&file.path),
             _ => String::new(),
         };
         digest(&[&text])

@@ -8,6 +8,7 @@ use rand::seq::IndexedRandom as _;
 use tokio::task::JoinSet;
 
 use crate::domain::operation::StockKey;
+use crate::error_chain::chain;
 use crate::store::{RowLockWait, Store};
 
 /// The pause between two attempts to lock stuck rows.
@@ -91,8 +92,13 @@ impl RowWaiter {
         if may_wait && let Some(&key) = stuck.choose(&mut rand::rng()) {
             let store = self.store.clone();
             self.task.spawn(async move {
-                let is_free = store.wait_for_row(key, RowLockWait::Medium).await.ok()?;
-                is_free.then_some(key)
+                match store.wait_for_row(key, RowLockWait::Medium).await {
+                    Ok(is_free) => is_free.then_some(key),
+                    Err(error) => {
+                        tracing::debug!(error = %chain(&error), %key, "cannot wait for a locked row");
+                        None
+                    }
+                }
             });
         }
     }

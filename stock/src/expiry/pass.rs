@@ -107,7 +107,10 @@ impl<'a> Pass<'a> {
         let at_once = (store.max_write_connections() / WRITE_CONNECTION_DIVISOR).max(1);
         let wait = |key| async move {
             let is_free = store.wait_for_row(key, store.background_lock_wait()).await;
-            is_free.unwrap_or(false).then_some(key)
+            is_free
+                .inspect_err(warn_of_failed_search)
+                .unwrap_or(false)
+                .then_some(key)
         };
         let waits = stream::iter(Vec::from_iter(locked.iter().copied())).map(wait);
         let mut waits = pin!(waits.buffer_unordered(at_once));
@@ -140,11 +143,11 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// Ignores an error, because the transaction that follows reports it for each hold.
+    /// Goes on after an error, because the holds can be unlocked without knowing the locked rows.
     async fn find_locked_rows(&self, groups: &[HoldGroup]) -> LockedRows {
         let holds = Vec::from_iter(groups.iter().flatten());
         let found = self.repository.store().find_locked_rows(&holds).await;
-        found.unwrap_or_default()
+        found.inspect_err(warn_of_failed_search).unwrap_or_default()
     }
 
     /// Takes the matching groups out, and counts them as failed.
@@ -210,6 +213,13 @@ impl<'a> Pass<'a> {
             }
             _ => count_holds(&mut self.report.changed, holds, "changed"),
         }
+    }
+}
+
+/// An outage also fails the pass, which reports it once.
+fn warn_of_failed_search(error: &StoreError) {
+    if !error.is_outage() {
+        tracing::warn!(error = %chain(error), "cannot find out which rows are locked, so a locked row may delay the expiry of other holds");
     }
 }
 

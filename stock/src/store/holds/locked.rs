@@ -8,9 +8,11 @@ use crate::store::db::row::Row;
 use crate::store::db::statement::{Sql, Statement, sorted_distinct};
 use crate::store::{DatabaseUrl, RowLockWait, Store, StoreError, Transaction, records};
 
-/// Only for MySQL and MariaDB.
+/// Only for MySQL and MariaDB. MySQL rejects `SKIP LOCKED` next to `JSON_TABLE`, unless that is in
+/// a derived table. The limit keeps the server from merging the two.
 const LOCK_FREE_HOLDS: Sql = Sql::portable(
-    "SELECT id FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed
+    "SELECT id FROM (SELECT wanted FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed
+        LIMIT 1000000) AS k
     STRAIGHT_JOIN stock_holds FORCE INDEX (PRIMARY) ON id = wanted FOR UPDATE SKIP LOCKED",
 );
 

@@ -12,9 +12,8 @@ use crate::support::figures::figure;
 use crate::support::own_process::own_process;
 use crate::support::records::make_many;
 
-/// Ten records with two expired holds each. The earliest hold has the id 1, like its record.
-async fn shop_with_expired_holds() -> Backend {
-    let backend = Backend::mariadb().await;
+/// Adds ten records with two expired holds each. The earliest hold has the id 1, like its record.
+async fn with_expired_holds(backend: Backend) -> Backend {
     let keys = make_many(backend.row_lock().as_ref(), 10, 2).await;
     expired_holds(&backend, &keys, 2).await;
     backend
@@ -29,13 +28,11 @@ async fn pass(backend: &Backend) -> (u64, u64) {
     (expired, failed)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_transaction_of_the_other_holds_never_waits_for_a_locked_record_or_hold() {
-    own_process!();
+async fn assert_no_wait_for_a_locked_row(new_backend: impl AsyncFn() -> Backend) {
     stock::internals::metrics::install();
     let of_repository = |name: &str| figure(&format!("{name}{{repository=\"row-lock\"}}"));
     for (table, blocked) in [("product_stocks", 2), ("stock_holds", 1)] {
-        let backend = shop_with_expired_holds().await;
+        let backend = with_expired_holds(new_backend().await).await;
         let mut stranger = MySqlConnection::connect(&backend.url).await.unwrap();
         let lock = format!("BEGIN; SELECT id FROM {table} WHERE id = 1 FOR UPDATE");
         stranger.execute(AssertSqlSafe(lock)).await.unwrap();
@@ -52,8 +49,14 @@ async fn the_transaction_of_the_other_holds_never_waits_for_a_locked_record_or_h
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_transaction_of_the_other_holds_never_waits_for_a_locked_record_or_hold() {
+    own_process!();
+    assert_no_wait_for_a_locked_row(Backend::mariadb).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_hold_that_cannot_expire_leaves_all_others_to_the_same_pass() {
-    let backend = shop_with_expired_holds().await;
+    let backend = with_expired_holds(Backend::mariadb().await).await;
     let refusal = "CREATE TRIGGER refusal BEFORE UPDATE ON stock_holds FOR EACH ROW
         IF old.id = 1 THEN SIGNAL SQLSTATE '45000'; END IF";
     backend.run_sql(refusal).await;
@@ -66,7 +69,7 @@ async fn a_hold_that_cannot_expire_leaves_all_others_to_the_same_pass() {
 async fn a_locked_log_costs_the_page_one_timeout_and_its_own_record_another() {
     own_process!();
     stock::internals::metrics::install();
-    let backend = shop_with_expired_holds().await;
+    let backend = with_expired_holds(Backend::mariadb().await).await;
     let mut stranger = MySqlConnection::connect(&backend.url).await.unwrap();
     let lock =
         "BEGIN; SELECT version FROM product_stock_logs FORCE INDEX (product_stock_logs_version)
@@ -99,5 +102,16 @@ async fn an_instance_whose_passes_fail_slowly_leaves_the_lock_free_between_them(
     tokio::select! {
         () = watch => {}
         never = expiry.run() => match never {},
+    }
+}
+
+#[cfg(feature = "long-tests")]
+mod containers {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_transaction_of_the_other_holds_never_waits_for_a_locked_row_on_mysql() {
+        own_process!();
+        assert_no_wait_for_a_locked_row(Backend::mysql9).await;
     }
 }

@@ -22,6 +22,9 @@ const MIN_LOG_RETENTION: Duration = Duration::from_secs(3_600);
 /// The shortest and the longest timeout.
 const TIMEOUT_RANGE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_hours(24);
 
+/// No server accepts more connections, and the pool allocates room for all of them at once.
+const CONNECTIONS_RANGE: RangeInclusive<u32> = 2..=100_000;
+
 /// The settings of an [`Inventory`]. [`Inventory::builder`] makes one.
 #[derive(Debug, Clone)]
 #[must_use]
@@ -74,7 +77,8 @@ impl InventoryBuilder {
         self
     }
 
-    /// Sets the maximum number of connections to a database server, at least 2. The default is 32.
+    /// Sets the maximum number of connections to a database server, from 2 to 100,000. The default
+    /// is 32.
     pub fn connections(mut self, connections: u32) -> Self {
         self.config.connections = connections;
         self
@@ -134,9 +138,10 @@ impl InventoryBuilder {
         {
             return Err("the host of `cache` must be only a name or an address".into());
         }
-        if let connections @ ..2 = config.connections {
+        if !CONNECTIONS_RANGE.contains(&config.connections) {
             return Err(format!(
-                "`connections` is {connections}; expected at least 2"
+                "`connections` is {}; expected 2 to 100000",
+                config.connections
             ));
         }
         if !TIMEOUT_RANGE.contains(&config.request_timeout) {

@@ -40,6 +40,10 @@ async fn an_invalid_inventory_setting_is_rejected_with_its_builder_name() {
         (server().timeout(Duration::MAX), "`timeout` is"),
         (server().connections(1), "`connections` is 1"),
         (
+            server().connections(u32::MAX),
+            "`connections` is 4294967295",
+        ),
+        (
             server().retention(Duration::from_secs(5)),
             "`retention` is 5s",
         ),

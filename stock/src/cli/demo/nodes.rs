@@ -4,7 +4,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use rand::seq::IndexedRandom;
-use redlock::Preflight;
 
 use super::screen::Screen;
 use crate::instance::Locks;
@@ -48,10 +47,15 @@ impl<'a> Nodes<'a> {
     ///
     /// # Errors
     ///
-    /// If no quorum of nodes will vote. The error names each node's problem.
+    /// If no quorum of the configured nodes will vote. The error names each node's problem.
     pub(super) async fn ensure_quorum_will_vote(&self) -> anyhow::Result<()> {
         let preflight = self.locks.redlock.preflight().await;
-        time_until_quorum(&preflight)?;
+        // Only a visitor can stop nodes in this process, and that is part of the demo.
+        anyhow::ensure!(
+            preflight.votes().quorum_in().is_some() || !self.locks.local.is_empty(),
+            "no quorum of lock nodes: {}",
+            preflight.warnings.join("; ")
+        );
         preflight
             .warnings
             .iter()
@@ -59,17 +63,14 @@ impl<'a> Nodes<'a> {
         Ok(())
     }
 
-    /// Waits until a quorum of nodes votes, and prints the reason for the wait.
-    ///
-    /// # Errors
-    ///
-    /// See [`ensure_quorum_will_vote`](Self::ensure_quorum_will_vote).
-    pub(super) async fn wait_for_quorum(&self) -> anyhow::Result<()> {
+    /// Waits for nodes that have just started, and prints the reason for the wait. Does not wait
+    /// for nodes that are down, because the sale works without them.
+    pub(super) async fn wait_for_starting_nodes(&self) {
         loop {
-            let wait = time_until_quorum(&self.locks.redlock.preflight().await)?;
-            if wait.is_zero() {
-                return Ok(());
-            }
+            let wait = self.locks.redlock.preflight().await.votes().quorum_in();
+            let Some(wait) = wait.filter(|wait| !wait.is_zero()) else {
+                return;
+            };
             let why = "The lock nodes just started and do not vote yet (REDLOCK_RESTART_GUARD).";
             let sentence = |left: Duration| {
                 let seconds = left.as_secs_f64().ceil();
@@ -144,11 +145,4 @@ impl<'a> Nodes<'a> {
 
 async fn sleep_between_faults() {
     tokio::time::sleep(Duration::from_millis(rand::random_range(FAULT_DELAY_MS))).await;
-}
-
-/// How long until a quorum votes.
-fn time_until_quorum(preflight: &Preflight) -> anyhow::Result<Duration> {
-    preflight.votes().quorum_in().ok_or_else(|| {
-        anyhow::anyhow!("no quorum of lock nodes: {}", preflight.warnings.join("; "))
-    })
 }

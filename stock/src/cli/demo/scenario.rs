@@ -66,8 +66,11 @@ impl Scenario<'_> {
         let unprotected = self.sell_unprotected(item).await?;
         self.screen.print_event(&unprotected.unprotected_summary());
         if let Some(nodes) = &nodes {
-            let ready = self.stop.run_until_cancelled(nodes.wait_for_quorum()).await;
-            ready.context(STOPPED_EARLY_MESSAGE)??;
+            let ready = self
+                .stop
+                .run_until_cancelled(nodes.wait_for_starting_nodes())
+                .await;
+            ready.context(STOPPED_EARLY_MESSAGE)?;
         }
         anyhow::ensure!(!self.stop.is_cancelled(), STOPPED_EARLY_MESSAGE);
         on_heap(|| self.sell_protected(skus, unprotected, nodes.as_ref())).await

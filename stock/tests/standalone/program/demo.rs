@@ -113,6 +113,24 @@ async fn the_demo_does_not_oversell_with_row_locks() {
     assert_says(&output, &["row locks"]);
 }
 
+#[tokio::test]
+async fn the_demo_goes_on_if_a_majority_of_lock_nodes_is_killed_during_the_first_sale() {
+    // So many units keep the first sale going until its time is up.
+    let playing = Playing::with(&["--buyers", "8", "--stock", "1000000"], &[]);
+    let url = playing.says("Control room: ").await;
+    for node in 1..=3 {
+        let kill = http_client().post(format!("{url}/v1/room/nodes/{node}/kill"));
+        assert_eq!(kill.send().await.unwrap().status(), 204);
+    }
+    playing.says("Now protected").await;
+    let look = async || get(&format!("{url}/v1/room")).await;
+    testkit::eventually(async || look().await["demo"]["orders_per_second"].as_u64() > Some(0))
+        .await;
+    let output = playing.end().await;
+    assert_says(&output, &["With protection, nothing was oversold"]);
+    assert_eq!(output.status.code(), Some(0));
+}
+
 /// If visitors stop lock nodes, they stay stopped, and nothing is oversold.
 #[tokio::test]
 async fn the_demo_keeps_selling_while_a_majority_of_lock_nodes_is_frozen() {

@@ -1,9 +1,17 @@
 //! The change feed on SQLite: pruning, locks, and what a client asks for.
 
+use std::time::Duration;
+
 use reqwest::Method;
+use stock::Inventory;
+use testkit::eventually;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpSocket;
 
 use crate::support::backends::Backend;
+use crate::support::figures::figure;
 use crate::support::followed::Followed;
+use crate::support::own_process::own_process;
 use crate::support::service::Running;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -108,4 +116,35 @@ async fn an_empty_last_event_id_leaves_the_cursor_of_the_url_in_force() {
     assert_eq!(answer.status(), 200);
     let list: serde_json::Value = answer.json().await.unwrap();
     assert_eq!(list["items"].as_array().unwrap().len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_is_closed_if_its_client_stops_reading_but_not_if_it_is_quiet() {
+    own_process!();
+    stock::internals::metrics::install();
+    let idle_timeout = Duration::from_secs(1);
+    let running = Running::with(|settings| settings.idle_timeout = idle_timeout).await;
+    let address = running.service.as_ref().unwrap().address();
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_recv_buffer_size(4_096).unwrap();
+    let mut stream = socket.connect(address).await.unwrap();
+    let request = "GET /v1/changes?after=0 HTTP/1.1\r\nhost: localhost\r\n\
+        accept: text/event-stream\r\n\r\n";
+    stream.write_all(request.as_bytes()).await.unwrap();
+    assert!(stream.read(&mut [0; 4_096]).await.unwrap() > 0);
+    let is_open = || figure("stock_http_connections") > 0;
+    tokio::time::sleep(3 * idle_timeout).await;
+    assert!(is_open(), "a stream that waits for changes was closed");
+
+    // Write changes until the buffers of the socket are full.
+    let inventory = Inventory::builder(&running.database())
+        .open()
+        .await
+        .unwrap();
+    inventory.create_all([("MUG", 0)]).await.unwrap();
+    eventually(async || {
+        inventory.basket().add([("MUG", 1); 500]).await.unwrap();
+        !is_open()
+    })
+    .await;
 }

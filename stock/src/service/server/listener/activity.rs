@@ -21,7 +21,10 @@ struct ActivityState {
     requests: usize,
     /// How many of the requests are probes.
     probes: usize,
-    /// When the last response finished or, if there has been none, when the connection was opened.
+    /// How many of the requests have a streamed response that waits for the client to read.
+    unread: usize,
+    /// When the last response or part of one was ready or, if there has been none, when the
+    /// connection was opened.
     idle_since: Instant,
 }
 
@@ -30,15 +33,16 @@ struct ActivityState {
 pub(super) struct InFlightRequest {
     activity: Arc<Activity>,
     is_probe: bool,
+    is_unread: bool,
     _slot: Option<OwnedSemaphorePermit>,
 }
 
 /// A response body that keeps its request in flight until it is dropped, so that an event stream
-/// does not count as idle.
+/// does not count as idle while it waits for events. It does while it waits for the client.
 #[derive(Debug)]
 pub(super) struct InFlightResponseBody {
     body: Body,
-    _request: InFlightRequest,
+    request: InFlightRequest,
 }
 
 impl Activity {
@@ -47,6 +51,7 @@ impl Activity {
             has_had_request: false,
             requests: 0,
             probes: 0,
+            unread: 0,
             idle_since: Instant::now(),
         })))
     }
@@ -65,6 +70,7 @@ impl Activity {
         InFlightRequest {
             activity: self.clone(),
             is_probe,
+            is_unread: false,
             _slot: slot,
         }
     }
@@ -89,11 +95,12 @@ impl Activity {
             sleep_until(until).await;
             let ActivityState {
                 requests,
+                unread,
                 idle_since,
                 ..
             } = *self.0.lock();
             let now = Instant::now();
-            let since = if requests > 0 { now } else { idle_since };
+            let since = if requests > unread { now } else { idle_since };
             until = since + time;
             if until <= now {
                 return;
@@ -106,8 +113,18 @@ impl InFlightRequest {
     pub(super) fn attach_to(self, body: Body) -> InFlightResponseBody {
         InFlightResponseBody {
             body,
-            _request: self,
+            request: self,
         }
+    }
+
+    fn set_unread(&mut self, is_unread: bool) {
+        if !is_unread && !self.is_unread {
+            return;
+        }
+        let mut state = self.activity.0.lock();
+        state.unread = state.unread + usize::from(is_unread) - usize::from(self.is_unread);
+        state.idle_since = Instant::now();
+        self.is_unread = is_unread;
     }
 }
 
@@ -116,6 +133,7 @@ impl Drop for InFlightRequest {
         let mut state = self.activity.0.lock();
         state.requests -= 1;
         state.probes -= usize::from(self.is_probe);
+        state.unread -= usize::from(self.is_unread);
         state.idle_since = Instant::now();
     }
 }
@@ -128,7 +146,11 @@ impl HttpBody for InFlightResponseBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Pin::new(&mut self.body).poll_frame(context)
+        let frame = Pin::new(&mut self.body).poll_frame(context);
+        // The server asks for a further frame only once it has room for it.
+        let is_unread = frame.is_ready() && !self.body.is_end_stream();
+        self.request.set_unread(is_unread);
+        frame
     }
 
     fn is_end_stream(&self) -> bool {

@@ -83,6 +83,11 @@ impl Ownership {
         self.accepted.load(Ordering::SeqCst)
     }
 
+    /// Whether a claim takes over waiting orders that may belong to another database.
+    pub(crate) fn takes_any_orders(&self) -> bool {
+        self.purpose == Purpose::Reconciliation
+    }
+
     /// The error for a refused claim.
     pub(crate) fn refusal(&self) -> RedisError {
         let mut reason =

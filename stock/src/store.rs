@@ -38,6 +38,7 @@ mod products;
 pub(crate) mod pruning;
 pub(crate) mod records;
 mod redis_token;
+pub(crate) mod resident_redis;
 pub(crate) mod round_trip;
 mod schema;
 mod shared_query;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 
+use super::admin::open_existing_store;
 use super::output::print_line;
 use super::show_only_settings;
 use crate::domain::levels::StockLevels;
@@ -277,9 +278,23 @@ async fn open_instance(settings: &Settings, resident_purpose: Purpose) -> anyhow
     };
     let config = Config {
         resident_purpose,
+        trusts_redis: true,
         ..Config::from_settings(&settings, Mode::Service)?
     };
+    ensure_shop_exists(&settings).await?;
     Instance::open_with_config(&config).await
+}
+
+/// Keeps an instance from creating a database, which would reject every waiting order.
+async fn ensure_shop_exists(settings: &Settings) -> anyhow::Result<()> {
+    let (url, store) = open_existing_store(settings).await?;
+    let schema = store.schema_version().await;
+    store.close().await;
+    anyhow::ensure!(
+        schema.with_context(|| url.to_string())? > 0,
+        "{url} has no stock tables; use the DATABASE_URL of the instances"
+    );
+    Ok(())
 }
 
 fn resident_repository(instance: &Instance) -> anyhow::Result<&Resident> {

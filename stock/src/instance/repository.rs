@@ -47,6 +47,7 @@ impl UncachedRepository {
                         store.clone(),
                         config.resident_purpose,
                     ))),
+                    trusts_redis: config.trusts_redis,
                     lag: config.resident_lag,
                     ..ResidentConfig::new(address.clone())
                 };

@@ -19,7 +19,7 @@
 //! lost, although they were acknowledged**: without persistence all that were not written yet, with
 //! `appendfsync everysec` about the last second of them, with `appendfsync always` none. Their
 //! units are available again. Nothing that the database has is lost, and no unit is sold twice
-//! while Redis keeps its data. All instances must use the same Redis.
+//! while Redis keeps its data. All instances must use the same Redis, which `pairing` checks.
 //!
 //! Responses to locks have the version that was written last.
 //!
@@ -34,6 +34,7 @@
 mod batcher;
 mod journal;
 mod order;
+mod pairing;
 mod reconcile;
 mod redis;
 mod release;
@@ -52,6 +53,7 @@ use redlock::Redlock;
 use tokio_util::task::TaskTracker;
 
 use self::batcher::Batcher;
+use self::pairing::{RedisNames, ensure_orders_belong_to_database, ignore_database_error};
 use self::redis::{NewOrder, ResidentRedis, TakeResult};
 use self::request_ids::RequestIdUsage;
 use self::residence::ResidenceCache;
@@ -67,6 +69,9 @@ use crate::store::Store;
 
 pub(crate) use self::reconcile::Reconciliation;
 
+/// How long a ping may take to check which Redis the database names.
+const PING_NAME_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// Which Redis takes the orders, and how far the database may lag.
 #[derive(Debug, Clone)]
 pub struct ResidentConfig {
@@ -74,6 +79,9 @@ pub struct ResidentConfig {
     pub redis: RedisResult<ConnectionInfo>,
     /// Refuses a Redis that another database is using. By default there is no such check.
     pub ownership: Option<Arc<Ownership>>,
+    /// Opens and releases records even if the database names another Redis, as the commands for
+    /// repairs must. The default is false.
+    pub trusts_redis: bool,
     /// How many orders may wait to be written, of all instances together. More are rejected as
     /// [`RepositoryError::Overloaded`]. The default is one million, which takes some 300 MB of
     /// Redis.
@@ -100,6 +108,7 @@ impl ResidentConfig {
         Self {
             redis: redis.into_connection_info(),
             ownership: None,
+            trusts_redis: false,
             backlog: 1_000_000,
             lag,
             retry_timeout,
@@ -113,6 +122,8 @@ impl ResidentConfig {
 pub struct Resident {
     db_repository: Engine,
     redis: Arc<ResidentRedis>,
+    names: RedisNames,
+    trusts_redis: bool,
     /// Looks up request ids in the database's log, in batches.
     log_lookups: Batcher<RequestId, bool>,
     order_batcher: Batcher<NewOrder, TakeResult>,
@@ -135,14 +146,23 @@ impl Resident {
     /// # Errors
     ///
     /// Returns [`RepositoryError::ResidentUnavailable`] if Redis does not respond or cannot keep
-    /// records: it evicts, or it is a replica or a cluster. Returns [`RepositoryError::Store`], and
-    /// keeps the journal, if its requests cannot be written.
+    /// records: it evicts, it is a replica or a cluster, or records are resident in another one.
+    /// Returns [`RepositoryError::Store`], and keeps the journal, if its requests cannot be
+    /// written.
     pub async fn open(
         store: Arc<Store>,
         redlock: Redlock,
         config: ResidentConfig,
     ) -> Result<Self, RepositoryError> {
         let redis = config.redis.map_err(redis::unavailable_error)?;
+        if config
+            .ownership
+            .as_deref()
+            .is_some_and(Ownership::takes_any_orders)
+        {
+            ensure_orders_belong_to_database(&redis, &store).await?;
+        }
+        let names = RedisNames::new(&redis);
         let redis = Arc::new(ResidentRedis::new(redis, config.ownership, config.backlog));
         redis.pending_order_count().await?;
         journal::migrate_to_database(&redis, &store).await?;
@@ -151,18 +171,23 @@ impl Resident {
         let order_batcher = Batcher::new(move |orders| batcher_redis.clone().take_orders(orders));
         let db_repository = Engine::group_commit(store, Some(redlock.clone()));
         let sync = WriteBackTask::new(redis.clone(), db_repository.clone(), redlock, config.lag);
-        let (sync, tasks) = (Arc::new(sync), TaskTracker::new());
-        tasks.spawn(sync.clone().run());
-        Ok(Self {
+        let resident = Self {
             db_repository,
             redis,
+            names,
+            trusts_redis: config.trusts_redis,
             log_lookups,
             order_batcher,
             residences: ResidenceCache::new(),
-            sync,
-            tasks,
+            sync: Arc::new(sync),
+            tasks: TaskTracker::new(),
             retry_timeout: config.retry_timeout,
-        })
+        };
+        if !resident.trusts_redis {
+            ignore_database_error(resident.name_redis().await)?;
+        }
+        resident.tasks.spawn(resident.sync.clone().run());
+        Ok(resident)
     }
 
     /// Waits until the database has every order that was acknowledged before.
@@ -198,17 +223,20 @@ impl Resident {
         settled
     }
 
-    /// Whether Redis responds.
+    /// Whether Redis responds, and no record is resident in another one.
     ///
     /// # Errors
     ///
-    /// Returns [`RepositoryError::ResidentUnavailable`] if it does not.
+    /// Returns [`RepositoryError::ResidentUnavailable`] otherwise.
     ///
     /// # Cancel safety
     ///
     /// Cancel-safe.
     pub async fn ping(&self) -> Result<(), RepositoryError> {
-        self.redis.pending_order_count().await.map(drop)
+        self.redis.pending_order_count().await?;
+        // A slow database must not look like a fault of Redis.
+        let recognised = tokio::time::timeout(PING_NAME_TIMEOUT, self.recognise_redis()).await;
+        recognised.map_or(Ok(()), ignore_database_error)
     }
 
     /// Whether Redis rejects orders because it has reached `maxmemory`.

@@ -127,11 +127,8 @@ impl Store {
             return Ok((parse_number(row)?, round_trip));
         }
         let drawn = rand::random_range(1..=MAX_INTEGER);
-        self.execute_in_transaction(Statement::new(
-            &INSERT_FACT_IF_MISSING,
-            [SHOP_NUMBER_FACT.into(), drawn.into()],
-        ))
-        .await?;
+        self.execute_in_transaction(insert_fact_if_missing(SHOP_NUMBER_FACT, drawn))
+            .await?;
         let stored = self.fact(SHOP_NUMBER_FACT).await?;
         Ok((stored.unwrap_or(drawn), round_trip))
     }
@@ -197,6 +194,11 @@ pub(super) fn upsert_fact(name: &str, number: u64) -> Statement<'_> {
     Statement::new(&UPSERT_FACT, [name.into(), number.into(), number.into()])
 }
 
+/// A statement that stores a number, unless the fact already has one.
+pub(super) fn insert_fact_if_missing(name: &str, number: u64) -> Statement<'_> {
+    Statement::new(&INSERT_FACT_IF_MISSING, [name.into(), number.into()])
+}
+
 /// Hashes texts into a number that fits a fact.
 pub(super) fn digest(texts: &[&str]) -> u64 {
     let hash = Sha256::digest(texts.join("\0"));
@@ -219,6 +221,6 @@ pub(super) fn parse_forwarding_fence(rows: &[Row]) -> Result<u64, StoreError> {
     rows.first().map_or(Ok(0), parse_number)
 }
 
-fn parse_number(row: &Row) -> Result<u64, StoreError> {
+pub(super) fn parse_number(row: &Row) -> Result<u64, StoreError> {
     row.unsigned("number")
 }

@@ -17,3 +17,4 @@ mod restarts;
 mod rules;
 mod sync;
 mod whole_orders;
+mod wrong_settings;

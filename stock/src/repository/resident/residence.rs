@@ -189,17 +189,26 @@ impl Resident {
     }
 
     /// Sets the resident epoch of `rows`, which must be sorted by key. Fails if another instance
-    /// has changed the epoch of any of them since the caller read it.
+    /// has changed the epoch of any of them since the caller read it, or if the database names
+    /// another Redis.
     pub(super) async fn commit_resident_epoch(
         &self,
         rows: &[StockRow],
         resident_epoch: Option<u64>,
     ) -> Result<(), RepositoryError> {
+        let name = match resident_epoch {
+            None if self.trusts_redis => None,
+            _ => Some(self.name_redis().await?),
+        };
         let mut transaction = self.store().begin().await?;
-        if let Err(error) = self
-            .write_resident_epoch(rows, resident_epoch, &mut transaction)
-            .await
-        {
+        let written = async {
+            if let Some(name) = name {
+                transaction.require_resident_redis(name).await?;
+            }
+            self.write_resident_epoch(rows, resident_epoch, &mut transaction)
+                .await
+        };
+        if let Err(error) = written.await {
             transaction.rollback().await;
             return Err(error);
         }

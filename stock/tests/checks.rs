@@ -23,5 +23,6 @@ pub(crate) mod migrations;
 #[cfg(feature = "server-tests")]
 mod read_only;
 pub(crate) mod repository;
+mod shared_database;
 #[cfg(feature = "server-tests")]
 mod stuck_keys;

@@ -25,7 +25,7 @@ const CHECK: &str = "
 
 /// These commands leave the shop as it is.
 pub(crate) async fn measure_before_calls(shop: &mut Shop<'_>) -> anyhow::Result<()> {
-    let version = "SELECT MAX(version) FROM _sqlx_migrations;";
+    let version = "SELECT MAX(version) FROM stock_migrations;";
     shop.measure_command("migrate, with nothing to do", &["migrate"], "", version)
         .await?;
     let all = format!("SELECT {RECORD} FROM {RECORDS_WITH_SKUS} ORDER BY s.id;");

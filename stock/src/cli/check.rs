@@ -31,9 +31,17 @@ impl Check {
             entries,
             open_holds,
             differing,
+            uncompared,
         } = checked.with_context(|| format!("cannot check {url}"))?;
-        let counts =
+        let mut counts =
             format!("records: {records}, log entries: {entries}, open holds: {open_holds}");
+        if uncompared > 0 {
+            print_line(
+                "warning: an edit of some records would go unnoticed until their next change, \
+                 because an older version of stock has pruned their whole log",
+            )?;
+            counts += &format!("; levels not compared: {uncompared}");
+        }
         if differing > 0 {
             print_line(format_args!(
                 "{url} is not consistent; {counts}; records that differ: {differing}"

@@ -19,7 +19,7 @@ use crate::instance::Instance;
 use crate::repository::RepositoryError;
 use crate::settings::RepositoryKind;
 use crate::store::error::SQLITE_ACCESS_ADVICE;
-use crate::store::grants::{GRANTS_FOR_BACKGROUND_TASKS, GRANTS_FOR_ORDERS};
+use crate::store::grants::GRANTS_FOR_BACKGROUND_TASKS;
 use crate::store::{DatabaseUrl, StoreError};
 
 /// The timeout for checking the database and the lock nodes. Orchestrators allow one second for a
@@ -161,7 +161,7 @@ async fn check_all_dependencies(instance: &Instance) -> ReadinessReport {
         let schema = instance.store().check_migrations_and_detect_newer().await;
         // Check the grants even if the schema check has failed, because a missing grant may be the
         // cause.
-        let grants = instance.store().missing_grants(GRANTS_FOR_ORDERS).await;
+        let grants = instance.store().missing_grants_for_orders().await;
         // If the query for the database privileges fails, assume that none is missing. A server
         // that has reached its limit of prepared statements rejects that query, but can still
         // process orders.

@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 
 use anyhow::ensure;
 
-use self::snapshot::{HOLDS_TABLE, LOG_TABLE, RECORDS_TABLE, ScannedTable, Snapshot};
+use self::snapshot::{HOLDS_TABLE, LOG_TABLE, ScannedTable, Snapshot};
 use self::tally::{RecordRow, RecordTally};
 use super::{MAX_PAGE, Store, StoreError};
 
@@ -47,6 +47,8 @@ pub(crate) struct CheckSummary {
     pub(crate) entries: u64,
     pub(crate) open_holds: u64,
     pub(crate) differing: u64,
+    /// The records without differences whose levels could not be compared with anything.
+    pub(crate) uncompared: u64,
 }
 
 /// Checks the tables of this version or of an older one. Stops if `report` fails.
@@ -93,7 +95,8 @@ struct Checker<R> {
 
 impl<R: FnMut(CheckEvent) -> anyhow::Result<()>> Checker<R> {
     async fn fill_window(&mut self, window: &mut TallyWindow) -> anyhow::Result<()> {
-        self.scan_table(&RECORDS_TABLE, window).await?;
+        self.scan_table(self.snapshot.records_table(), window)
+            .await?;
         let expected = window.tallies().map(RecordTally::estimated_entry_count);
         (self.report)(CheckEvent::Comparing {
             records: window.tallies().count() as u64,
@@ -134,6 +137,8 @@ impl<R: FnMut(CheckEvent) -> anyhow::Result<()>> Checker<R> {
             if !tally.differences().is_empty() {
                 self.summary.differing += 1;
                 differing.push(tally);
+            } else if !tally.can_compare_levels() {
+                self.summary.uncompared += 1;
             }
         }
         for tallies in differing.chunks(MAX_PAGE as usize) {

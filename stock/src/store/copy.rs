@@ -76,7 +76,7 @@ pub(crate) async fn copy(
 ) -> anyhow::Result<u64> {
     let tables = tables::tables_to_copy().await?;
     let source = Source::open(file).await?;
-    let target = Target::new(store);
+    let target = Target::open(store).await?;
     if target.take_over_copy_mark().await? {
         report(CopyProgress::Clearing);
         target.delete_unfinished_copy(&tables).await?;

@@ -5,12 +5,12 @@
 //! privileges count wherever they come from, such as a role.
 
 use self::Privilege::{Delete, Insert, Select, Update};
+use super::db::migrations::MigrationsTable;
 use super::error::mysql_error_number;
 use super::{DatabaseUrl, Store, StoreError};
 
-/// The privileges without which orders or probes fail.
-pub(crate) const GRANTS_FOR_ORDERS: &[Grant] = &[
-    grant_on("_sqlx_migrations", "version", &[Select]),
+/// The privileges without which orders or probes fail, except for reading the migrations table.
+const GRANTS_FOR_ORDERS: &[Grant] = &[
     grant_on("stock_skus", "sku", &[Select]),
     grant_on("stock_former_skus", "sku", &[Select]),
     grant_on("stock_customer_orders", "order_id", &[Select, Insert]),
@@ -38,7 +38,7 @@ pub(crate) const GRANTS_FOR_BACKGROUND_TASKS: &[Grant] = &[
 const TABLE_ACCESS_DENIED_ERROR: u16 = 1142;
 
 /// The privileges needed on one table.
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 pub(crate) struct Grant {
     table: &'static str,
     /// Any of its columns, for the statements that need one.
@@ -84,6 +84,18 @@ impl Grant {
 }
 
 impl Store {
+    /// Returns the missing privileges without which orders or probes fail.
+    pub(crate) async fn missing_grants_for_orders(&self) -> Result<Vec<String>, StoreError> {
+        let table = match MigrationsTable::of_store(self).await {
+            // Choosing the table reads no other.
+            Err(error) if error.is_missing_privilege() => MigrationsTable::Sqlx,
+            table => table?,
+        };
+        let migrations = grant_on(table.name(), "version", &[Select]);
+        self.missing_grants(&[&[migrations], GRANTS_FOR_ORDERS].concat())
+            .await
+    }
+
     /// Returns the privileges in `grants` that the database user lacks, such as `SELECT, INSERT ON
     /// stock_holds`. This takes one round trip if none are missing.
     pub(crate) async fn missing_grants(&self, grants: &[Grant]) -> Result<Vec<String>, StoreError> {

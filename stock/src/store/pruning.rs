@@ -11,7 +11,7 @@ use super::db::session::Session;
 use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::feed::pruned::PruningLedger;
 use super::feed::{ChangeCursor, FeedHead};
-use super::records::writes::pruned_versions_statement;
+use super::records::writes::{Baseline, baselines_statement};
 use super::{Store, StoreError, WritePace, log};
 use crate::domain::operation::StockKey;
 
@@ -20,13 +20,15 @@ pub(crate) const MAX_CLOCK_DIFFERENCE: Duration = Duration::from_secs(60);
 
 const SELECT_OLDEST_ENTRIES: Sql = Sql {
     mysql: concat!(
-        "SELECT id, request_id, stock_id, variant_id, warehouse_id, version, ",
+        "SELECT id, request_id, stock_id, variant_id, warehouse_id, version,
+            after_available, after_locked, after_reserved, ",
         micros!(mysql, "created_at"),
         " AS created_at
         FROM product_stock_logs ORDER BY id LIMIT ?"
     ),
     sqlite: concat!(
-        "SELECT id, request_id, stock_id, variant_id, warehouse_id, version, ",
+        "SELECT id, request_id, stock_id, variant_id, warehouse_id, version,
+            after_available, after_locked, after_reserved, ",
         micros!(sqlite, "created_at"),
         " AS created_at
         FROM product_stock_logs ORDER BY id LIMIT ?"
@@ -152,17 +154,15 @@ impl Store {
     }
 }
 
-/// Deletes these entries, and notes in each record how far its log is pruned. Returns how many of
-/// them were still there.
+/// Deletes these entries, and gives each record the last of them as its baseline. Returns how many
+/// of them were still there.
 async fn delete_entries(
     session: &mut Session,
     entries: &[PruneCandidate],
 ) -> Result<u64, StoreError> {
-    let versions = entries
-        .iter()
-        .map(|old| (old.key, [old.stock_id, old.version]));
+    let baselines = entries.iter().map(|old| (old.key, old.baseline));
     session
-        .execute(pruned_versions_statement(versions.collect()))
+        .execute(baselines_statement(baselines.collect()))
         .await?;
     let ids = Vec::from_iter(entries.iter().map(|old| old.id));
     session.execute(log::delete_statement(&ids)).await
@@ -190,8 +190,7 @@ struct PruneCandidate {
     id: u64,
     request_id: String,
     key: StockKey,
-    stock_id: u64,
-    version: u64,
+    baseline: Baseline,
     created_at: Option<SystemTime>,
 }
 
@@ -201,8 +200,7 @@ impl PruneCandidate {
             id: row.row_id()?,
             request_id: row.string("request_id")?,
             key: row.key()?,
-            stock_id: row.unsigned("stock_id")?,
-            version: row.unsigned("version")?,
+            baseline: Baseline::from_log_entry(row)?,
             created_at: row.time_from_unix_micros("created_at")?,
         })
     }
@@ -317,8 +315,7 @@ mod tests {
             id,
             request_id: String::new(),
             key,
-            stock_id: 1,
-            version: id,
+            baseline: Baseline::default(),
             created_at: None,
         };
         let entries = Vec::from_iter((1..).take(lasts.len()).map(old));

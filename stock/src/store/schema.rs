@@ -3,10 +3,11 @@
 use metrics::gauge;
 use sqlx::migrate::MigrateError;
 
+use super::db::migrations::{self, MigrationsSql, MigrationsTable, migrations_sql};
 use super::db::pool::Pool;
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
-use super::db::{migrations, mysql, sqlite};
+use super::db::{mysql, sqlite};
 use super::{Store, StoreError};
 
 /// The `version` of the row in the migrations table that marks an unfinished `stock copy`.
@@ -17,10 +18,10 @@ pub(super) const NO_OP_WRITE_PROBE: Sql =
     Sql::portable("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
 
 /// Selects the migrations that were started, whether or not they finished.
-const SELECT_MIGRATIONS: Sql =
-    Sql::portable("SELECT version, description, success + 0 AS done FROM _sqlx_migrations");
+const SELECT_MIGRATIONS: MigrationsSql =
+    migrations_sql!("SELECT version, description, success + 0 AS done FROM", "");
 
-/// A row of `_sqlx_migrations`: a migration that was started, and may have finished.
+/// A row of the migrations table: a migration that was started, and may have finished.
 struct MigrationRow {
     version: u64,
     name: String,
@@ -86,9 +87,9 @@ impl Store {
 
     /// The part of [`check_schema`](Self::check_schema) that only reads.
     pub(crate) async fn check_migrations_and_detect_newer(&self) -> Result<bool, StoreError> {
-        let found = self
-            .query_rows(Statement::new(&SELECT_MIGRATIONS, []), parse_migration_row)
-            .await?;
+        let table = MigrationsTable::of_store(self).await?;
+        let select = Statement::new(table.sql(&SELECT_MIGRATIONS), []);
+        let found = self.query_rows(select, parse_migration_row).await?;
         if found.iter().any(|row| row.version == COPY_MARK_VERSION) {
             let reason = "a `stock copy` into it is unfinished; run that command again";
             return Err(MigrateError::Source(reason.into()).into());

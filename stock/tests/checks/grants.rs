@@ -79,6 +79,15 @@ mod servers {
     async fn readiness_names_missing_grants_on_mariadb() {
         readiness_names_missing_grants(Backend::own_server().await).await;
     }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn readiness_names_missing_grants_with_the_migrations_table_of_older_versions() {
+        let backend = Backend::own_server().await;
+        backend
+            .run_sql("ALTER TABLE stock_migrations RENAME TO _sqlx_migrations")
+            .await;
+        readiness_names_missing_grants(backend).await;
+    }
 }
 
 #[cfg(feature = "long-tests")]

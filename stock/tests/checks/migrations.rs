@@ -42,7 +42,7 @@ impl Empty {
     }
 
     async fn finished(&self) -> Vec<String> {
-        self.texts("SELECT CAST(version AS CHAR) FROM _sqlx_migrations WHERE success")
+        self.texts("SELECT CAST(version AS CHAR) FROM stock_migrations WHERE success")
             .await
     }
 

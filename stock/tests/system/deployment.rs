@@ -23,7 +23,7 @@ async fn migrate_to_newer_version(database: &SqlDatabase) {
         .query("ALTER TABLE product_stocks ADD COLUMN colour VARCHAR(20) NULL")
         .await
         .unwrap();
-    let migration = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
+    let migration = "INSERT INTO stock_migrations (version, description, success, checksum, execution_time) \
                      VALUES (99999999999999, 'colours', TRUE, X'00', 1)";
     database.query(migration).await.unwrap();
 }

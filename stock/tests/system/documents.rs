@@ -17,6 +17,7 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("redlock/README.md", "sql", "fencing_recipe.rs"),
     ("redlock/README.md", "toml", "examples/quickstart"),
     ("redlock/docs/command.md", "crontab", "redlock's tests"),
+    ("UPGRADING.md", "sql", "shared_database.rs"),
     ("redlock/docs/command.md", "ini", "redlock's tests"),
     ("redlock/docs/command.md", "sh", "redlock's tests"),
     ("redlock/docs/comparison.md", "rust", "redlock's tests"),

@@ -29,14 +29,26 @@ async fn entries(backend: &Backend) -> i64 {
 }
 
 /// Checks that a prune has stopped halfway, and that the shop is consistent both now and after
-/// another one.
+/// another one. The check must still notice an edit of any record.
 async fn check_and_finish(shop: &Shop, backend: &Backend) {
     let left = entries(backend).await;
     assert!((1..4_000).contains(&left), "{left} entries are left");
-    shop.run(&["check"]).await.is_clean();
+    check_with_and_without_edit(shop, backend).await;
     shop.run(&PRUNE).await.is_clean();
     assert_eq!(entries(backend).await, 0);
+    check_with_and_without_edit(shop, backend).await;
+}
+
+async fn check_with_and_without_edit(shop: &Shop, backend: &Backend) {
+    let set_units = async |units: u64| {
+        let edit = format!("UPDATE product_stocks SET stock = {units}, available_stock = {units}");
+        backend.run_sql(&edit).await;
+    };
     shop.run(&["check"]).await.is_clean();
+    set_units(11).await;
+    let said = shop.run(&["check"]).await;
+    assert!(said.out.ends_with("records that differ: 2000\n"));
+    set_units(6).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -229,6 +229,10 @@ mod containers {
         let before = on_mysql.run("stock export").await;
 
         let copy_rows = manual::block_of(MAINTENANCE_MANUAL, "rows.sql");
+        // The first move starts from the table of migrations that older versions create.
+        on_mysql
+            .query("ALTER TABLE stock_migrations RENAME TO _sqlx_migrations")
+            .await;
         on_mariadb.run(&copy_rows).await;
         on_mysql
             .query("DROP DATABASE stock; CREATE DATABASE stock")

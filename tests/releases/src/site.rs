@@ -20,6 +20,10 @@ use crate::{Release, keys, programs};
 
 const TOKEN: &str = "a-token-for-this-check-only";
 
+/// The database user, with the grants that the manual of every release shows.
+const MANUALS_USER: &str = "CREATE USER stock@'%';
+    GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER ON stock.* TO stock@'%'";
+
 /// The scopes of which each instance has a token.
 pub(crate) const SCOPES: [&str; 4] = ["read", "order", "monitor", "admin"];
 
@@ -69,6 +73,7 @@ impl Site {
         if servers == Servers::MariaDb {
             let sql = site.sql.insert(SqlServer::start().await?);
             sql.create_database("stock").await?;
+            sql.query("", MANUALS_USER).await?;
         }
         Ok(site)
     }
@@ -150,7 +155,7 @@ impl Site {
 
     fn database_url(&self) -> String {
         match &self.sql {
-            Some(sql) => sql.url("stock"),
+            Some(sql) => format!("mysql://stock@{}/stock", sql.addr()),
             None => format!("sqlite:{}/stock.db", self.folder.path().display()),
         }
     }

@@ -1,8 +1,7 @@
 //! The queries of a consistency check. They share one read-only transaction, and each reads a
 //! limited number of rows.
 //!
-//! They use only columns that every release has, so a database can be checked before it is
-//! migrated.
+//! They also work on older schemas, so a database can be checked before it is migrated.
 
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
@@ -18,6 +17,9 @@ const ROW_IDS_PER_PAGE: u64 = 2_000;
 
 /// The migration that adds `stock_skus`.
 const FIRST_SCHEMA_WITH_SKUS: u64 = 7;
+
+/// The migration that adds the baselines of records.
+const FIRST_SCHEMA_WITH_BASELINES: u64 = 18;
 
 /// Raises the timeout, because the session sits idle while the output waits for a slow reader such
 /// as `less`.
@@ -39,16 +41,27 @@ pub(super) struct ScannedTable {
     content: fn(&Row) -> Result<RowContent, StoreError>,
 }
 
-pub(super) const RECORDS_TABLE: ScannedTable = ScannedTable {
-    what: "records",
-    page: Sql::portable(
-        "SELECT id AS stock_id, variant_id, warehouse_id, version, pruned_version,
-            stock, available_stock, locked_stock, reserved_stock, held_locked, held_reserved
-        FROM product_stocks WHERE id BETWEEN ? AND ? AND id + 0 BETWEEN ? AND ? ORDER BY id",
-    ),
-    next: Sql::portable("SELECT MIN(id) AS id FROM product_stocks WHERE id > ?"),
-    content: parse_record,
-};
+/// Describes the table of records, given the columns for their baselines.
+macro_rules! records_table {
+    ($baseline:literal) => {
+        ScannedTable {
+            what: "records",
+            page: Sql::portable(concat!(
+                "SELECT id AS stock_id, variant_id, warehouse_id, version, pruned_version,
+                    stock, available_stock, locked_stock, reserved_stock, held_locked, held_reserved, ",
+                $baseline,
+                " FROM product_stocks WHERE id BETWEEN ? AND ? AND id + 0 BETWEEN ? AND ? ORDER BY id",
+            )),
+            next: Sql::portable("SELECT MIN(id) AS id FROM product_stocks WHERE id > ?"),
+            content: parse_record,
+        }
+    };
+}
+
+const RECORDS_TABLE: ScannedTable =
+    records_table!("baseline_version, baseline_available, baseline_locked, baseline_reserved");
+
+const RECORDS_TABLE_WITHOUT_BASELINES: ScannedTable = records_table!("NULL AS baseline_version");
 
 pub(super) const LOG_TABLE: ScannedTable = ScannedTable {
     what: "log entries",
@@ -90,7 +103,7 @@ pub(crate) struct Variant {
 /// transaction.
 pub(super) struct Snapshot {
     session: Session,
-    has_skus: bool,
+    schema: u64,
 }
 
 impl Snapshot {
@@ -102,13 +115,20 @@ impl Snapshot {
         };
         let mut session = store.reads.acquire_session().await?;
         session.fetch_raw(begin.to_owned()).await?;
-        let has_skus = schema >= FIRST_SCHEMA_WITH_SKUS;
-        let mut snapshot = Self { session, has_skus };
+        let mut snapshot = Self { session, schema };
         for table in [&RECORDS_TABLE, &LOG_TABLE, &HOLDS_TABLE] {
             snapshot.next_row_id(table, 0).await?;
         }
         snapshot.read_variants(&[0]).await?;
         Ok(snapshot)
+    }
+
+    pub(super) fn records_table(&self) -> &'static ScannedTable {
+        if self.schema >= FIRST_SCHEMA_WITH_BASELINES {
+            &RECORDS_TABLE
+        } else {
+            &RECORDS_TABLE_WITHOUT_BASELINES
+        }
     }
 
     /// Reads a page of the rows that belong to `records`, starting at row id `start`. A page can be
@@ -166,7 +186,7 @@ impl Snapshot {
     /// Returns these variants in the same order.
     pub(super) async fn read_variants(&mut self, ids: &[i64]) -> Result<Vec<Variant>, StoreError> {
         let mut found = HashMap::new();
-        if self.has_skus && !ids.is_empty() {
+        if self.schema >= FIRST_SCHEMA_WITH_SKUS && !ids.is_empty() {
             let valid_ids = ids.iter().filter_map(|id| u64::try_from(*id).ok());
             let statement = skus::select_by_variants(valid_ids);
             for row in self.session.fetch_all(statement).await? {
@@ -202,8 +222,20 @@ fn parse_record(row: &Row) -> Result<RowContent, StoreError> {
         stock,
         state: VersionedLevels { version, levels },
         pruned_version,
+        baseline: parse_baseline(row)?,
         held: parse_held(row, ["held_locked", "held_reserved"])?,
     }))
+}
+
+fn parse_baseline(row: &Row) -> Result<Option<VersionedLevels>, StoreError> {
+    let Some(version) = row.optional_signed("baseline_version")? else {
+        return Ok(None);
+    };
+    let levels = parse_levels(
+        row,
+        ["baseline_available", "baseline_locked", "baseline_reserved"],
+    )?;
+    Ok(Some(VersionedLevels { version, levels }))
 }
 
 fn parse_entry(row: &Row) -> Result<RowContent, StoreError> {

@@ -35,6 +35,8 @@ pub(super) struct RawRecord {
     pub(super) stock: i64,
     pub(super) state: VersionedLevels,
     pub(super) pruned_version: i64,
+    /// What is left of a pruned entry, usually the newest.
+    pub(super) baseline: Option<VersionedLevels>,
     pub(super) held: Held,
 }
 
@@ -88,7 +90,7 @@ pub(super) struct RecordTally {
     pub(super) open_holds: u64,
     record: Option<RawRecord>,
     holds: Held,
-    /// The version and levels after the entry with the highest version.
+    /// The version and levels after the entry with the highest version, even if it was pruned.
     newest: Option<VersionedLevels>,
     /// How many of the versions that should have a log entry actually have one.
     logged_versions: i64,
@@ -114,6 +116,7 @@ impl RecordTally {
             RowContent::Record(record) => {
                 self.record = Some(record);
                 self.complete_to = record.pruned_version;
+                self.newest = record.baseline;
             }
             RowContent::Entry { before, after } => self.add_entry(before, after),
             RowContent::OpenHold(held) => {
@@ -153,6 +156,12 @@ impl RecordTally {
         self.record.map_or(0, |record| {
             record.needed_entry_count().unsigned_abs() + u64::from(record.pruned_version == 0)
         })
+    }
+
+    /// Whether an entry or the baseline says what the record's current levels must be.
+    pub(super) fn can_compare_levels(&self) -> bool {
+        let both = self.record.zip(self.newest);
+        both.is_some_and(|(record, newest)| record.state.version == newest.version)
     }
 
     /// Empty if the record is consistent.

@@ -12,11 +12,13 @@ use super::ROWS_PER_BATCH;
 use super::tables::{Cells, CopiedTable};
 use crate::error_chain::chain;
 use crate::store::StoreError;
-use crate::store::db::migrations;
+use crate::store::db::migrations::{self, MigrationsSql, MigrationsTable, migrations_sql};
 use crate::store::db::row::Row;
+use crate::store::db::statement::Sql;
 use crate::store::url::shown_path;
 
-const SELECT_SCHEMA_VERSION: &str = "SELECT COALESCE(MAX(version), 0) FROM _sqlx_migrations";
+const SELECT_SCHEMA_VERSION: MigrationsSql =
+    migrations_sql!("SELECT COALESCE(MAX(version), 0) FROM", "");
 
 const SELECT_LAST_ROW_ID: &str =
     "SELECT COALESCE((SELECT seq FROM sqlite_sequence WHERE name = ?), 0)";
@@ -157,7 +159,8 @@ async fn ensure_unused(file: &Path) -> anyhow::Result<()> {
 }
 
 async fn check_schema(reader: &mut SqliteConnection, file: &Path) -> anyhow::Result<()> {
-    let found = sqlx::query_scalar(SELECT_SCHEMA_VERSION)
+    let table = MigrationsTable::of_sqlite(reader).await?;
+    let found = sqlx::query_scalar(table.sql(&SELECT_SCHEMA_VERSION).sqlite)
         .fetch_one(reader)
         .await;
     let found: u64 = match found.map_err(StoreError::from) {

@@ -8,42 +8,49 @@ use anyhow::{Context as _, ensure};
 
 use super::ROWS_PER_BATCH;
 use super::tables::{Cells, CopiedTable, leak_sql};
+use crate::store::db::migrations::{MigrationsSql, MigrationsTable, migrations_sql};
 use crate::store::db::mysql::FAIL_IF_READ_ONLY;
 use crate::store::db::statement::{Sql, Statement};
 use crate::store::schema::COPY_MARK_VERSION;
 use crate::store::{Store, StoreError};
 
-const INSERT_COPY_MARK: Sql = Sql::portable(
-    "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time)
-    VALUES (?, 'breaking: `stock copy` is unfinished', FALSE, '', ?)",
+const INSERT_COPY_MARK: MigrationsSql = migrations_sql!(
+    "INSERT INTO",
+    "(version, description, success, checksum, execution_time)
+    VALUES (?, 'breaking: `stock copy` is unfinished', FALSE, '', ?)"
 );
 
-const TAKE_OVER_COPY_MARK: Sql =
-    Sql::portable("UPDATE _sqlx_migrations SET execution_time = ? WHERE version = ?");
+const TAKE_OVER_COPY_MARK: MigrationsSql =
+    migrations_sql!("UPDATE", "SET execution_time = ? WHERE version = ?");
 
-const LOCK_COPY_MARK: Sql = Sql::portable(
-    "SELECT version FROM _sqlx_migrations WHERE version = ? AND execution_time = ? FOR UPDATE",
+const LOCK_COPY_MARK: MigrationsSql = migrations_sql!(
+    "SELECT version FROM",
+    "WHERE version = ? AND execution_time = ? FOR UPDATE"
 );
 
-const DELETE_COPY_MARK: Sql = Sql::portable("DELETE FROM _sqlx_migrations WHERE version = ?");
+const DELETE_COPY_MARK: MigrationsSql = migrations_sql!("DELETE FROM", "WHERE version = ?");
 
 #[derive(Debug)]
 pub(super) struct Target<'a> {
     store: &'a Store,
+    migrations: MigrationsTable,
     /// A random number that names this run.
     run: u64,
 }
 
 impl<'a> Target<'a> {
-    pub(super) fn new(store: &'a Store) -> Self {
-        let run = rand::random::<u64>() >> 1;
-        Self { store, run }
+    pub(super) async fn open(store: &'a Store) -> Result<Self, StoreError> {
+        Ok(Self {
+            store,
+            migrations: MigrationsTable::of_store(store).await?,
+            run: rand::random::<u64>() >> 1,
+        })
     }
 
     /// Takes ownership of an unfinished copy's mark. Returns false if there is no mark.
     pub(super) async fn take_over_copy_mark(&self) -> Result<bool, StoreError> {
         let statement = Statement::new(
-            &TAKE_OVER_COPY_MARK,
+            self.migrations.sql(&TAKE_OVER_COPY_MARK),
             [self.run.into(), COPY_MARK_VERSION.into()],
         );
         Ok(default_if_table_missing(self.store.execute_in_transaction(statement).await)? > 0)
@@ -85,7 +92,7 @@ impl<'a> Target<'a> {
         }
         self.store.migrate().await?;
         let mark = Statement::new(
-            &INSERT_COPY_MARK,
+            self.migrations.sql(&INSERT_COPY_MARK),
             [COPY_MARK_VERSION.into(), self.run.into()],
         );
         let marked = self.store.execute_in_transaction(mark).await;
@@ -95,7 +102,10 @@ impl<'a> Target<'a> {
 
     /// Removes the mark, so that instances can start.
     pub(super) async fn remove_copy_mark(&self) -> anyhow::Result<()> {
-        let unmark = Statement::new(&DELETE_COPY_MARK, [COPY_MARK_VERSION.into()]);
+        let unmark = Statement::new(
+            self.migrations.sql(&DELETE_COPY_MARK),
+            [COPY_MARK_VERSION.into()],
+        );
         self.write_if_mark_is_ours(&[unmark]).await
     }
 
@@ -139,7 +149,10 @@ impl<'a> Target<'a> {
         statements: &[Statement<'_>],
     ) -> anyhow::Result<()> {
         let mut transaction = self.store.begin().await?;
-        let lock = Statement::new(&LOCK_COPY_MARK, [COPY_MARK_VERSION.into(), self.run.into()]);
+        let lock = Statement::new(
+            self.migrations.sql(&LOCK_COPY_MARK),
+            [COPY_MARK_VERSION.into(), self.run.into()],
+        );
         let marks = transaction.query_rows(lock, |_| Ok(())).await?;
         ensure!(
             !marks.is_empty(),

@@ -17,7 +17,15 @@ use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
 use sqlx::{ConnectOptions as _, Connection as _, Executor as _};
 
 use self::scratch::Scratch;
+use super::migrations::{MigrationsSql, MigrationsTable, migrations_sql};
+use super::statement::Sql;
 use crate::store::StoreError;
+
+/// Fails if either table is missing.
+const COUNT_RECORDS: MigrationsSql = migrations_sql!(
+    "SELECT COUNT(*) FROM product_stocks WHERE EXISTS (SELECT 1 FROM",
+    ")"
+);
 
 /// The suffixes of the files that SQLite keeps next to a database.
 const SIDE_FILE_SUFFIXES: [&str; 3] = ["-wal", "-shm", "-journal"];
@@ -133,8 +141,9 @@ async fn verify_and_count_records(connection: &mut SqliteConnection) -> anyhow::
     let integrity = sqlx::query_scalar("PRAGMA integrity_check(1)");
     let integrity: String = integrity.fetch_one(&mut *connection).await?;
     ensure!(integrity == "ok", "the file is damaged: {integrity}");
-    let count = "SELECT COUNT(*) FROM product_stocks WHERE EXISTS (SELECT 1 FROM _sqlx_migrations)";
-    let count = sqlx::query_scalar(count).fetch_one(connection).await;
+    let table = MigrationsTable::of_sqlite(connection).await?;
+    let count = sqlx::query_scalar(table.sql(&COUNT_RECORDS).sqlite);
+    let count = count.fetch_one(connection).await;
     match count.map_err(StoreError::from) {
         Err(StoreError::MissingTable(_)) => {
             bail!(

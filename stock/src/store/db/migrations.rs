@@ -3,12 +3,15 @@
 //! `sqlx::migrate!` would do the same, but using that macro makes cargo build sqlx and SQLite a
 //! second time.
 
+mod table;
+
 use std::sync::LazyLock;
 
 use sha2::{Digest as _, Sha384};
 use sqlx::migrate::{MigrateError, Migration, MigrationType};
 use sqlx::{AssertSqlSafe, SqlSafeStr as _};
 
+pub(in crate::store) use self::table::{MigrationsSql, MigrationsTable, migrations_sql};
 use crate::failpoint;
 
 /// The files of this name in `migrations/mysql` and `migrations/sqlite`.
@@ -46,6 +49,7 @@ const ALL_MIGRATIONS: &[MigrationFiles] = &[
     migration_files!("0015_product_stock_logs_lost_lines"),
     migration_files!("0016_stock_former_skus"),
     migration_files!("0017_stock_facts"),
+    migration_files!("0018_product_stocks_baseline"),
 ];
 
 pub(in crate::store) static MYSQL_MIGRATIONS: LazyLock<Vec<Migration>> =

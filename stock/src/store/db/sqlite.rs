@@ -16,7 +16,7 @@ use sqlx::sqlite::{
 use tempfile::NamedTempFile;
 
 use self::checkpoint::LogLimiter;
-use super::migrations;
+use super::migrations::{self, MigrationsTable};
 use super::url::SqliteUrl;
 use crate::store::StoreError;
 
@@ -31,8 +31,6 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
 
 const MAX_READ_CONNECTIONS: u32 = 4;
-
-const MIGRATIONS_TABLE: &str = "_sqlx_migrations";
 
 /// Opens or creates a file. Returns the pool for writes and the pool for reads.
 ///
@@ -116,8 +114,8 @@ async fn open_write_pool(options: &SqliteConnectOptions) -> Result<SqlitePool, S
 /// Runs the migrations starting at `first`. If `first` is `None`, only verifies the checksums of
 /// those that have already run.
 ///
-/// Each migration commits together with its row in `_sqlx_migrations`, so an interrupted one leaves
-/// no trace.
+/// Each migration commits together with its row in the migrations table, so an interrupted one
+/// leaves no trace.
 pub(in crate::store) async fn migrate(
     writer: &SqlitePool,
     first: Option<u64>,
@@ -137,7 +135,8 @@ async fn apply_migrations(
     first: Option<u64>,
 ) -> Result<(), StoreError> {
     let Some(first) = first else {
-        verify_applied_versions(connection).await?;
+        let table = MigrationsTable::of_sqlite(connection).await?;
+        verify_applied_versions(connection, table).await?;
         return Ok(());
     };
     for migration in &*migrations::SQLITE_MIGRATIONS {
@@ -163,9 +162,10 @@ async fn apply_migration(
 ) -> Result<(), StoreError> {
     let mut transaction = connection.begin_with(BEGIN_IMMEDIATE).await?;
     migrations::pause_at_failpoint("before", migration).await;
-    let applied = verify_applied_versions(&mut transaction).await?;
+    let table = MigrationsTable::of_sqlite(&mut transaction).await?;
+    let applied = verify_applied_versions(&mut transaction, table).await?;
     if !applied.contains(&migration.version) {
-        transaction.apply(MIGRATIONS_TABLE, migration).await?;
+        transaction.apply(table.name(), migration).await?;
     }
     migrations::pause_at_failpoint("during", migration).await;
     transaction.commit().await?;
@@ -176,12 +176,13 @@ async fn apply_migration(
 /// Returns the versions of the migrations that have run. Fails if one has been edited since.
 async fn verify_applied_versions(
     connection: &mut SqliteConnection,
+    table: MigrationsTable,
 ) -> Result<Vec<i64>, MigrateError> {
-    connection.ensure_migrations_table(MIGRATIONS_TABLE).await?;
-    if let Some(version) = connection.dirty_version(MIGRATIONS_TABLE).await? {
+    connection.ensure_migrations_table(table.name()).await?;
+    if let Some(version) = connection.dirty_version(table.name()).await? {
         return Err(MigrateError::Dirty(version));
     }
-    let applied = connection.list_applied_migrations(MIGRATIONS_TABLE).await?;
+    let applied = connection.list_applied_migrations(table.name()).await?;
     for migration in &*migrations::SQLITE_MIGRATIONS {
         if let Some(row) = applied.iter().find(|row| row.version == migration.version) {
             migrations::verify_checksum(migration, &row.checksum)?;

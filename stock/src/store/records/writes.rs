@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::{RowWrite, StockRow};
+use crate::store::db::row::Row;
 use crate::store::db::statement::{Sql, Statement, Value};
 use crate::store::{StoreError, Transaction};
 
@@ -50,14 +51,43 @@ const UPDATE_RECORDS_IF_UNCHANGED: Sql = Sql {
         WHERE id = n.v ->> 10 AND version = n.v ->> 11 AND fence = n.v ->> 12",
 };
 
-/// Records the version up to which each record's log has been pruned.
-const UPDATE_PRUNED_VERSIONS: Sql = Sql {
-    mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (id BIGINT PATH '$[0]', version BIGINT PATH '$[1]')) AS n
+/// Records the version up to which each record's log has been pruned, and the levels at that
+/// version. Skips a record that another process has pruned further.
+const UPDATE_BASELINES: Sql = Sql {
+    mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (id BIGINT PATH '$[0]', version BIGINT PATH '$[1]',
+            available BIGINT PATH '$[2]', locked BIGINT PATH '$[3]', reserved BIGINT PATH '$[4]')) AS n
         STRAIGHT_JOIN product_stocks AS s FORCE INDEX (PRIMARY) ON s.id = n.id
-        SET s.pruned_version = GREATEST(s.pruned_version, n.version)",
-    sqlite: "UPDATE product_stocks SET pruned_version = MAX(pruned_version, n.version)
-        FROM (SELECT value ->> 0 AS id, value ->> 1 AS version FROM json_each(?)) AS n WHERE product_stocks.id = n.id",
+        SET s.pruned_version = n.version, s.baseline_version = n.version, s.baseline_available = n.available,
+            s.baseline_locked = n.locked, s.baseline_reserved = n.reserved
+        WHERE s.pruned_version <= n.version",
+    sqlite: "UPDATE product_stocks SET pruned_version = n.v ->> 1, baseline_version = n.v ->> 1,
+            baseline_available = n.v ->> 2, baseline_locked = n.v ->> 3, baseline_reserved = n.v ->> 4
+        FROM (SELECT value AS v FROM json_each(?)) AS n
+        WHERE id = n.v ->> 0 AND pruned_version <= n.v ->> 1",
 };
+
+/// A record's version and levels after a log entry. The record keeps those of its newest pruned
+/// entry, so that `stock check` can still tell whether it was edited.
+#[derive(Debug, Clone, Copy, Default)]
+pub(in crate::store) struct Baseline {
+    stock_id: u64,
+    version: u64,
+    available: u64,
+    locked: u64,
+    reserved: u64,
+}
+
+impl Baseline {
+    pub(in crate::store) fn from_log_entry(row: &Row) -> Result<Self, StoreError> {
+        Ok(Self {
+            stock_id: row.unsigned("stock_id")?,
+            version: row.unsigned("version")?,
+            available: row.unsigned("after_available")?,
+            locked: row.unsigned("after_locked")?,
+            reserved: row.unsigned("after_reserved")?,
+        })
+    }
+}
 
 /// A record to insert. All its units are available.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,13 +130,21 @@ pub(in crate::store) fn update_statement(writes: &[RowWrite]) -> Option<Statemen
     Some(statement.expect_rows_written(writes.len()))
 }
 
-/// Builds the statement that records how far logs were pruned. Each value is a record's id and its
-/// last pruned version. The records are sorted by key, which is the order in which all writers lock
-/// them.
-pub(in crate::store) fn pruned_versions_statement(
-    versions: BTreeMap<StockKey, [u64; 2]>,
+/// Builds the statement that records how far logs were pruned. The records are sorted by key, which
+/// is the order in which all writers lock them.
+pub(in crate::store) fn baselines_statement(
+    baselines: BTreeMap<StockKey, Baseline>,
 ) -> Statement<'static> {
-    Statement::new(&UPDATE_PRUNED_VERSIONS, []).bind_rows_as_json(versions.into_values())
+    let rows = baselines.into_values().map(|row| {
+        [
+            row.stock_id,
+            row.version,
+            row.available,
+            row.locked,
+            row.reserved,
+        ]
+    });
+    Statement::new(&UPDATE_BASELINES, []).bind_rows_as_json(rows)
 }
 
 /// The parameters for updating a row: its new values, followed by its id, and the version and

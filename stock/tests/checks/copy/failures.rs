@@ -128,14 +128,14 @@ mod servers {
         let shop = Shop::closed().await;
         for (change, words) in [
             (
-                "UPDATE _sqlx_migrations SET version = 999 WHERE version = 7",
+                "UPDATE stock_migrations SET version = 999 WHERE version = 7",
                 "a newer version",
             ),
             (
-                "DELETE FROM _sqlx_migrations WHERE version > 5",
+                "DELETE FROM stock_migrations WHERE version > 5",
                 "first run `stock migrate --database-url sqlite:stock.db`",
             ),
-            ("DROP TABLE _sqlx_migrations", "no stock tables"),
+            ("DROP TABLE stock_migrations", "no stock tables"),
         ] {
             shop.by_hand(change).await;
             assert_fails(&shop.try_copy(&target).await, words);

@@ -12,7 +12,7 @@ use crate::support::service::Client;
 
 /// The tables that describe a deployment.
 const NOT_COPIED: [&str; 5] = [
-    "_sqlx_migrations",
+    "stock_migrations",
     "stock_facts",
     "stock_feed",
     "stock_instances",

@@ -150,10 +150,76 @@ async fn stock_check_accepts_pruned_log_entries_but_reports_other_missing_ones(b
 }
 
 #[apply(on_every_database)]
+async fn after_a_prune_stock_check_finds_an_edit_of_a_quiet_record(backend: &Backend) {
+    let add_five = async |variant: u64| {
+        let units = "stock = stock + 5, available_stock = available_stock + 5";
+        let edit = format!("UPDATE product_stocks SET {units} WHERE variant_id = {variant}");
+        backend.run_sql(&edit).await;
+    };
+    shop(backend, 4).await;
+    let inventory = Inventory::builder(&backend.url).open().await.unwrap();
+    let never_changed = NewRecord::new(RecordName::sku(sku(5)), 10).variant(5);
+    inventory.create_all([never_changed]).await.unwrap();
+    add_five(1).await;
+    backend.store.prune(tomorrow(), |_, _| {}).await.unwrap();
+    for variant in [2, 3, 5] {
+        add_five(variant).await;
+    }
+    inventory.add(RecordName::sku(sku(3)), 1).await.unwrap();
+    inventory.close().await;
+
+    let said = check(backend, 1).await;
+    let edited = DAMAGE[0].1;
+    let expected = [
+        (1, edited),
+        (2, edited),
+        (
+            3,
+            "the levels were changed without a log entry, just before version 4",
+        ),
+        (
+            5,
+            "the record has 15 available, 0 locked and 0 reserved, but its last log entry has 10 available, 0 locked and 0 reserved",
+        ),
+    ];
+    let line = |(id, words)| format!("{} (variant {id}) in warehouse 0: {words}", sku(id));
+    let named = said.lines().filter(|line| line.contains("in warehouse"));
+    assert_eq!(Vec::from_iter(named), expected.map(line));
+    assert!(!said.contains("not compared"), "{said}");
+}
+
+#[apply(on_every_database)]
+async fn stock_check_counts_the_records_that_an_earlier_version_has_left_bare(backend: &Backend) {
+    shop(backend, 3).await;
+    // These records get the baseline of their creation, which the next prune outdates.
+    let one_request = &mut PruningPage::fixed(1);
+    backend
+        .store
+        .prune_logs(tomorrow(), one_request)
+        .await
+        .unwrap();
+    for prune_of_earlier_version in [
+        "UPDATE product_stocks SET pruned_version = version",
+        "DELETE FROM product_stock_logs",
+    ] {
+        backend.run_sql(prune_of_earlier_version).await;
+    }
+    let said = check(backend, 0).await;
+    assert!(said.ends_with("; levels not compared: 3\n"), "{said}");
+
+    let inventory = Inventory::builder(&backend.url).open().await.unwrap();
+    inventory.add(RecordName::sku(sku(1)), 1).await.unwrap();
+    inventory.close().await;
+    backend.store.prune(tomorrow(), |_, _| {}).await.unwrap();
+    let said = check(backend, 0).await;
+    assert!(said.ends_with("; levels not compared: 2\n"), "{said}");
+}
+
+#[apply(on_every_database)]
 async fn stock_check_fails_if_a_table_is_missing(backend: &Backend) {
     for (table, words) in [
         ("stock_skus", "a table is missing"),
-        ("_sqlx_migrations", "no stock tables"),
+        ("stock_migrations", "no stock tables"),
     ] {
         backend.run_sql(&format!("DROP TABLE {table}")).await;
         let said = check(backend, 1).await;

@@ -18,7 +18,7 @@ use crate::support::records::{self, lock};
 async fn older_instances_work_on_a_newer_schema(backend: &Backend) {
     let migration = |number: u32, name: &str| {
         format!(
-            "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
+            "INSERT INTO stock_migrations (version, description, success, checksum, execution_time) \
                  VALUES ({number}, '{name}', TRUE, '', 0)"
         )
     };
@@ -56,14 +56,14 @@ async fn an_older_newer_or_incomplete_schema_is_reported_as_a_schema_error(backe
         records::make(backend.row_lock().as_ref(), 1).await,
     );
     backend
-        .run_sql("DELETE FROM _sqlx_migrations WHERE version = 4")
+        .run_sql("DELETE FROM stock_migrations WHERE version = 4")
         .await;
     let error = backend.store.check_schema().await.unwrap_err();
     assert!(
         matches!(error, StoreError::OlderSchema { missing: 4 }),
         "{error:?}"
     );
-    let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
+    let newer = "INSERT INTO stock_migrations (version, description, success, checksum, execution_time) \
                      VALUES (9999, 'breaking later', TRUE, '', 0)";
     backend.run_sql(newer).await;
     let error = backend.store.check_schema().await.unwrap_err();
@@ -116,9 +116,9 @@ async fn migrations_with_crlf_checksums_are_accepted_unless_they_were_edited(bac
     let store_checksum = async |migration: &Migration, text: &str| {
         let checksum = hex::encode(Sha384::digest(text.replace('\n', "\r\n")));
         let row = format!("version = {}", migration.version);
-        let update = format!("UPDATE _sqlx_migrations SET checksum = X'{checksum}' WHERE {row}");
+        let update = format!("UPDATE stock_migrations SET checksum = X'{checksum}' WHERE {row}");
         backend.run_sql(&update).await;
-        format!("SELECT COUNT(*) FROM _sqlx_migrations WHERE {row} AND checksum = X'{checksum}'")
+        format!("SELECT COUNT(*) FROM stock_migrations WHERE {row} AND checksum = X'{checksum}'")
     };
 
     // The database has one more such checksum in each round, and only those in the last.
@@ -129,7 +129,7 @@ async fn migrations_with_crlf_checksums_are_accepted_unless_they_were_edited(bac
     }
 
     backend.run_sql("DROP TABLE stock_facts").await;
-    let forget = "DELETE FROM _sqlx_migrations WHERE version = 17";
+    let forget = "DELETE FROM stock_migrations WHERE version = 17";
     backend.run_sql(forget).await;
     backend.store.migrate().await.unwrap();
     backend.run_sql("SELECT number FROM stock_facts").await;

@@ -144,7 +144,7 @@ async fn readiness_shows_component_states_but_no_addresses_or_error_texts() {
         json!({"status": "ready", "database": "up", "voting": 1, "quorum": 1})
     );
     server
-        .query("test", "DELETE FROM _sqlx_migrations WHERE version = 5")
+        .query("test", "DELETE FROM stock_migrations WHERE version = 5")
         .await
         .unwrap();
     client

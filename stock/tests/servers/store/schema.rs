@@ -12,7 +12,7 @@ use crate::support::records::{self, fresh_key, lock, make};
 async fn migrating_fails_on_a_schema_that_needs_a_newer_program_version() {
     let backend = Backend::mariadb().await;
 
-    let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, \
+    let newer = "INSERT INTO stock_migrations (version, description, success, checksum, \
                  execution_time) VALUES (9999, 'breaking later', TRUE, '', 0)";
     backend.database().query(newer).await.unwrap();
     let error = backend.store.migrate().await.unwrap_err();
@@ -27,7 +27,7 @@ async fn a_migration_blocked_by_a_long_transaction_succeeds_on_the_next_attempt(
         .run_sql("ALTER TABLE stock_holds DROP COLUMN lapsed")
         .await;
     backend
-        .run_sql("DELETE FROM _sqlx_migrations WHERE version = 5")
+        .run_sql("DELETE FROM stock_migrations WHERE version = 5")
         .await;
     let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();
     backup
@@ -43,12 +43,12 @@ async fn a_migration_blocked_by_a_long_transaction_succeeds_on_the_next_attempt(
 #[tokio::test]
 async fn an_unfinished_migration_stops_only_the_versions_that_need_it() {
     let backend = Backend::mariadb().await;
-    let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
+    let newer = "INSERT INTO stock_migrations (version, description, success, checksum, execution_time) \
                  VALUES (9999, 'later', FALSE, '', -1)";
     backend.run_sql(newer).await;
     backend.store.migrate().await.unwrap();
     backend
-        .run_sql("UPDATE _sqlx_migrations SET success = FALSE WHERE version = 5")
+        .run_sql("UPDATE stock_migrations SET success = FALSE WHERE version = 5")
         .await;
     let error = backend.store.check_schema().await.unwrap_err();
     assert!(
@@ -124,7 +124,7 @@ async fn two_processes_that_start_at_once_migrate_once() {
         log.matches("migrating the database version=").count()
     });
     started.sort_unstable();
-    let finished = database.query("SELECT version FROM _sqlx_migrations WHERE success");
+    let finished = database.query("SELECT version FROM stock_migrations WHERE success");
     let files = concat!(env!("CARGO_MANIFEST_DIR"), "/migrations/mysql");
     let all = std::fs::read_dir(files).unwrap().count();
     assert_eq!((started, finished.await.unwrap().len()), ([0, all], all));

@@ -308,13 +308,13 @@ async fn an_import_dry_run_and_an_export_do_not_migrate_the_database() {
     shop.apply("sku,stock\nA,1\n").await;
     backend.run_sql("DROP TABLE stock_skus").await;
     backend
-        .run_sql("DELETE FROM _sqlx_migrations WHERE version = 7")
+        .run_sql("DELETE FROM stock_migrations WHERE version = 7")
         .await;
     let dry_run = shop.import("sku,stock\nA,2\n", &[]).await;
     for said in [dry_run, shop.run(&["export"]).await] {
         said.has_error("stock: the tables of", "`stock migrate`");
     }
-    let migrated = "SELECT COUNT(*) FROM _sqlx_migrations WHERE version = 7";
+    let migrated = "SELECT COUNT(*) FROM stock_migrations WHERE version = 7";
     assert_eq!(backend.run_sql(migrated).await, [Some(0)]);
 }
 

@@ -35,7 +35,7 @@ async fn an_instance_on_a_newer_schema_stays_ready_and_reports_degraded() {
     };
     client.until_readyz_contains(READY).await.ok();
     assert!(figures().await.contains("\nstock_schema_is_newer 0\n"));
-    let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
+    let newer = "INSERT INTO stock_migrations (version, description, success, checksum, execution_time) \
                  VALUES (9999, 'colours', TRUE, '', 0)";
     backend.run_sql(newer).await;
     let ready = client

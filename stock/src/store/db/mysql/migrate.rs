@@ -1,7 +1,7 @@
 //! Migrates a MySQL or MariaDB database, and finishes any interrupted migration.
 //!
 //! These servers commit a schema change immediately, so it cannot share a transaction with its row
-//! in `_sqlx_migrations`. Instead, the row is written first, marked as unfinished. A process that
+//! in the migrations table. Instead, the row is written first, marked as unfinished. A process that
 //! finds such a row at startup runs the statement again. Statements are atomic, so an "already
 //! exists" error means that the whole statement was applied.
 //!
@@ -17,7 +17,8 @@ use sqlx::{AssertSqlSafe, Executor as _};
 use super::status::{FAIL_IF_READ_ONLY, Role, ServerStatus};
 use super::topology::rejects_named_locks;
 use crate::store::StoreError;
-use crate::store::db::migrations;
+use crate::store::db::migrations::{self, MigrationsSql, MigrationsTable, migrations_sql};
+use crate::store::db::statement::Sql;
 use crate::store::db::{DATABASE_RESPONSE_TIMEOUT, with_timeout};
 use crate::store::error::mysql_error_number;
 
@@ -33,19 +34,24 @@ const MIGRATION_LOCK_ATTEMPT_SECS: u32 = 2;
 /// table.
 const DISABLE_STATEMENT_TIMEOUT: &str = "SET autocommit = 1 /*M! , max_statement_time = 0 */";
 
-const SELECT_MIGRATION: &str = "SELECT success, checksum FROM _sqlx_migrations WHERE version = ?";
+const SELECT_MIGRATION: MigrationsSql =
+    migrations_sql!("SELECT success, checksum FROM", "WHERE version = ?");
 
 /// The checksum is sent as hex, because MySQL cannot list its sessions while one of them has raw
 /// bytes in its statement.
-const INSERT_UNFINISHED_MIGRATION: &str =
-    "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time)
-    VALUES (?, ?, FALSE, UNHEX(?), -1)";
+const INSERT_UNFINISHED_MIGRATION: MigrationsSql = migrations_sql!(
+    "INSERT INTO",
+    "(version, description, success, checksum, execution_time)
+    VALUES (?, ?, FALSE, UNHEX(?), -1)"
+);
 
-const MARK_MIGRATION_FINISHED: &str =
-    "UPDATE _sqlx_migrations SET success = TRUE, execution_time = ? WHERE version = ?";
+const MARK_MIGRATION_FINISHED: MigrationsSql = migrations_sql!(
+    "UPDATE",
+    "SET success = TRUE, execution_time = ? WHERE version = ?"
+);
 
-const DELETE_UNFINISHED_MIGRATION: &str =
-    "DELETE FROM _sqlx_migrations WHERE version = ? AND NOT success";
+const DELETE_UNFINISHED_MIGRATION: MigrationsSql =
+    migrations_sql!("DELETE FROM", "WHERE version = ? AND NOT success");
 
 /// The errors for a name that is already taken: by a table, a column, an index, and a constraint
 /// (one for MariaDB, one for MySQL).
@@ -93,18 +99,18 @@ async fn try_migration_lock(connection: &mut MySqlConnection) -> Result<bool, sq
 
 async fn apply_all(connection: &mut MySqlConnection) -> Result<(), MigrateError> {
     connection.execute(DISABLE_STATEMENT_TIMEOUT).await?;
-    connection
-        .ensure_migrations_table("_sqlx_migrations")
-        .await?;
+    let table = MigrationsTable::of_mysql(connection).await?;
+    connection.ensure_migrations_table(table.name()).await?;
     for migration in &*migrations::MYSQL_MIGRATIONS {
-        let find = sqlx::query_as::<_, (bool, Vec<u8>)>(SELECT_MIGRATION).bind(migration.version);
+        let find = sqlx::query_as::<_, (bool, Vec<u8>)>(table.sql(&SELECT_MIGRATION).mysql)
+            .bind(migration.version);
         let Some((is_done, checksum)) = find.fetch_optional(&mut *connection).await? else {
-            apply_new(connection, migration).await?;
+            apply_new(connection, table, migration).await?;
             continue;
         };
         migrations::verify_checksum(migration, &checksum)?;
         if !is_done {
-            resume_interrupted(connection, migration).await?;
+            resume_interrupted(connection, table, migration).await?;
         }
     }
     Ok(())
@@ -114,26 +120,27 @@ async fn apply_all(connection: &mut MySqlConnection) -> Result<(), MigrateError>
 /// another program, so the migration fails.
 async fn apply_new(
     connection: &mut MySqlConnection,
+    table: MigrationsTable,
     migration: &Migration,
 ) -> Result<(), sqlx::Error> {
     let (version, name) = (migration.version, &*migration.description);
     connection.execute(FAIL_IF_READ_ONLY).await?;
     tracing::info!(version, name, "migrating the database");
-    let row = sqlx::query(INSERT_UNFINISHED_MIGRATION)
+    let row = sqlx::query(table.sql(&INSERT_UNFINISHED_MIGRATION).mysql)
         .bind(version)
         .bind(name)
         .bind(hex::encode(&migration.checksum));
     row.execute(&mut *connection).await?;
     let started = Instant::now();
     match execute_migration(connection, migration).await {
-        Ok(()) => mark_finished(connection, migration, started).await,
+        Ok(()) => mark_finished(connection, table, migration, started).await,
         // The migration has failed. Delete the row that marks it as begun only if the server itself
         // has rejected the statement. After another error, such as a proxy losing the server, the
         // statement may still be running. The row must stay in that case, so that the next start
         // finishes the migration.
         Err(error) if is_server_rejection(&error) => {
             connection.execute("ROLLBACK").await?;
-            let forget = sqlx::query(DELETE_UNFINISHED_MIGRATION).bind(version);
+            let forget = sqlx::query(table.sql(&DELETE_UNFINISHED_MIGRATION).mysql).bind(version);
             forget.execute(connection).await?;
             Err(error)
         }
@@ -145,6 +152,7 @@ async fn apply_new(
 /// have succeeded.
 async fn resume_interrupted(
     connection: &mut MySqlConnection,
+    table: MigrationsTable,
     migration: &Migration,
 ) -> Result<(), sqlx::Error> {
     let (version, name) = (migration.version, &*migration.description);
@@ -158,7 +166,7 @@ async fn resume_interrupted(
         {
             Err(error)
         }
-        _ => mark_finished(connection, migration, started).await,
+        _ => mark_finished(connection, table, migration, started).await,
     }
 }
 
@@ -183,11 +191,12 @@ async fn execute_migration(
 
 async fn mark_finished(
     connection: &mut MySqlConnection,
+    table: MigrationsTable,
     migration: &Migration,
     started: Instant,
 ) -> Result<(), sqlx::Error> {
     let nanoseconds = i64::try_from(started.elapsed().as_nanos()).unwrap_or(i64::MAX);
-    let done = sqlx::query(MARK_MIGRATION_FINISHED)
+    let done = sqlx::query(table.sql(&MARK_MIGRATION_FINISHED).mysql)
         .bind(nanoseconds)
         .bind(migration.version);
     done.execute(&mut *connection).await?;

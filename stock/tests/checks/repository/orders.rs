@@ -111,7 +111,7 @@ async fn paying_shipping_unlocking_or_refunding_an_order_moves_all_its_units(sub
     }
 }
 
-/// An order that has lost a hold cannot be paid or extended, until it is locked again.
+/// An order that has lost a hold cannot be extended or paid without lines, whatever it locks since.
 #[apply(on_every_repository)]
 async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
     let [a, b, c] = make_in_warehouses(subject.repository(), [10; 3]).await;
@@ -121,10 +121,10 @@ async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
     for verb in [Verb::Reserve, Verb::Extend(seconds(60))] {
         assert_eq!(order.refused(verb).await.code(), "hold_expired");
     }
-    // A lock by any route and in any warehouse makes up for the expiry.
     let single = lock(c, 3).order(order.id.clone());
     order.repository.change(single).await.expect("locked");
-    order.done(Verb::Extend(seconds(60))).await;
+    let extended = order.refused(Verb::Extend(seconds(60))).await;
+    assert_eq!(extended.code(), "hold_expired");
     let again = order.request(lock_lines(&[(b, 1)]));
     let first = order
         .repository
@@ -138,7 +138,8 @@ async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
     order.done(lock_lines(&[(c, 1)])).await;
     assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_expired");
     order.done(lock_lines(&[(c, 2)])).await;
-    assert_eq!(levels_of(&order.done(Verb::Reserve).await), [(4, 0, 6)]);
+    assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_expired");
+    assert_eq!(levels_of(&order.done(Verb::Unlock).await), [(10, 0, 0)]);
 
     let cancelled = Order::new(subject);
     cancelled.done(lock_lines(&[(a, 1), (b, 2)])).await;

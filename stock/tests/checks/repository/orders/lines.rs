@@ -168,9 +168,8 @@ async fn a_late_payment_reclaims_units_where_they_expired_and_were_not_replaced(
     assert_eq!(keys_of(&paid), [middle, near, near]);
 }
 
-/// A payment without lines is rejected for as long as the order has lost units, and no longer.
 #[apply(on_every_repository)]
-async fn an_order_counts_as_expired_until_late_payments_reclaim_all_its_units(subject: &Subject) {
+async fn an_order_needs_lines_even_after_late_payments_have_reclaimed_its_units(subject: &Subject) {
     let repository = subject.repository();
     let [near, far] = two_records(subject, 5).await;
     let [other_item] = make_in_warehouses(repository, [5]).await;
@@ -183,7 +182,10 @@ async fn an_order_counts_as_expired_until_late_payments_reclaim_all_its_units(su
         let pay = order.request_with(Verb::Reserve, &[line_in(&[key], 1)]);
         repository.apply_order(pay).await.expect("paid");
     }
-    assert_eq!(keys_of(&order.done(Verb::Reserve).await), [other_item]);
+    assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_expired");
+    let rest = order.request_with(Verb::Reserve, &lines[1..]);
+    let paid = repository.apply_order(rest).await.expect("paid");
+    assert_eq!(keys_of(&paid), [other_item]);
 }
 
 /// A payment with lines locks what the order has lost, within the limit that the order keeps, and

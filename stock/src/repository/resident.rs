@@ -184,7 +184,7 @@ impl Resident {
             retry_timeout: config.retry_timeout,
         };
         if !resident.trusts_redis {
-            ignore_database_error(resident.name_redis().await)?;
+            ignore_database_error(resident.name_redis_at_startup().await)?;
         }
         resident.tasks.spawn(resident.sync.clone().run());
         Ok(resident)
@@ -284,6 +284,9 @@ impl StockRepository for Resident {
         &'a self,
         keys: &'a [StockKey],
     ) -> BoxFuture<'a, Result<(), RepositoryError>> {
-        Box::pin(self.sync.wait_until_written(keys, self.retry_timeout))
+        Box::pin(async move {
+            self.recognise_redis().await?;
+            self.sync.wait_until_written(keys, self.retry_timeout).await
+        })
     }
 }

@@ -16,6 +16,9 @@ const SHARE_FACT: Sql = Sql {
     sqlite: "SELECT number FROM stock_facts WHERE name = ?",
 };
 
+const REPLACE_FACT: Sql =
+    Sql::portable("UPDATE stock_facts SET number = ? WHERE name = ? AND number = ?");
+
 const SELECT_ANY_RESIDENT: Sql =
     Sql::portable("SELECT id FROM product_stocks WHERE resident_epoch IS NOT NULL LIMIT 1");
 
@@ -52,6 +55,18 @@ impl Store {
             Err(StoreError::Unknown(error)) => Err(*error),
             committed => committed,
         }
+    }
+
+    /// Gives the same Redis a new name, unless the database has named another one meanwhile.
+    pub(crate) async fn rename_resident_redis(
+        &self,
+        old: RedisName,
+        new: RedisName,
+    ) -> Result<(), StoreError> {
+        let values = [new.0.into(), RESIDENT_REDIS_FACT.into(), old.0.into()];
+        self.execute_in_transaction(Statement::new(&REPLACE_FACT, values))
+            .await
+            .map(drop)
     }
 }
 

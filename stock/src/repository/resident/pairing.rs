@@ -1,9 +1,9 @@
 //! Checks that the database and the Redis belong together.
 //!
 //! Two Redis servers would each sell the same units. So the database names its Redis by address,
-//! and keeps that name while records are resident. An instance that reaches the same Redis under
-//! another address recognises it by the epochs of its records. An empty Redis at the named address
-//! has lost its data, and is loaded again.
+//! and keeps that name while records are resident. If the database has another address or none, an
+//! instance recognises the right Redis by the epochs of its records. An empty Redis at the named
+//! address has lost its data, and is loaded again.
 
 use std::net::IpAddr;
 
@@ -58,11 +58,10 @@ impl Resident {
     /// Returns the database's name for this Redis, or `None` if it has none and may get one. Fails
     /// if records are resident in another Redis.
     pub(super) async fn recognise_redis(&self) -> Result<Option<RedisName>, RepositoryError> {
-        let Some(named) = self.store().resident_redis().await? else {
-            return Ok(None);
-        };
-        if named == self.names.own || Some(named) == *self.names.recognised.lock() {
-            return Ok(Some(named));
+        let named = self.store().resident_redis().await?;
+        if named.is_some() && [Some(self.names.own), *self.names.recognised.lock()].contains(&named)
+        {
+            return Ok(named);
         }
         let size = PageSize::clamped(RECORDS_TO_RECOGNISE_REDIS);
         let rows = self.store().residents(None, size).await?.items;
@@ -76,11 +75,21 @@ impl Resident {
             return Err(mismatch_error(
                 "records are resident in another Redis",
                 "use the REDIS_HOST, REDIS_PORT and REDIS_DB of the other instances. If that Redis \
-                 is gone, or this database is a test copy, run `stock residents release --force`",
+                 has lost its data, or this database is a test copy, run `stock residents release --force`",
             ));
         }
-        *self.names.recognised.lock() = Some(named);
-        Ok(Some(named))
+        *self.names.recognised.lock() = named;
+        Ok(named)
+    }
+
+    /// Makes the database name this Redis by this instance's address. The Redis may have moved, and
+    /// its former address must no longer count.
+    pub(super) async fn name_redis_at_startup(&self) -> Result<(), RepositoryError> {
+        let (name, own) = (self.name_redis().await?, self.names.own);
+        if name != own {
+            self.store().rename_resident_redis(name, own).await?;
+        }
+        Ok(())
     }
 
     /// Like [`recognise_redis`](Self::recognise_redis), but tries to store a name if there is none.

@@ -82,7 +82,12 @@ impl Resident {
             .changes
             .iter()
             .any(|change| change.expired_at.is_some());
-        match Route::choose(request, self.store()).await? {
+        let route = Route::choose(request, self.store()).await?;
+        if !matches!(route, Route::Redis) {
+            // The database's answer would be wrong while orders wait in another Redis.
+            self.recognise_redis().await?;
+        }
+        match route {
             Route::Redis => self.place_order(request).await,
             Route::Database if is_expiry => self.apply_in_database(request).await,
             Route::Database => {

@@ -2,7 +2,8 @@
 
 use serde_json::json;
 use tempfile::TempDir;
-use testkit::{RedisServer, Reply};
+use testkit::{PATIENCE, RedisServer, Reply};
+use tokio::time::timeout;
 
 use crate::support::backends::Backend;
 use crate::support::command::run;
@@ -57,6 +58,12 @@ impl Shop {
         (run.status.code(), stdout_and_stderr(&run))
     }
 
+    async fn assert_cannot_start(&self, others: &[(&str, &str)]) {
+        let serve = self.run(&["serve", "--bind", "127.0.0.1:0"], others);
+        let (status, said) = timeout(PATIENCE, serve).await.expect("it has started");
+        assert!(status == Some(1) && said.contains(OTHER_REDIS), "{said}");
+    }
+
     async fn waiting_orders(&self) -> Reply {
         self.redis.command(&["XLEN", ORDERS]).await.unwrap()
     }
@@ -109,10 +116,13 @@ async fn an_instance_with_another_redis_neither_sells_nor_starts() {
         let shop = Shop::on(backend).await;
         let (right, wrong) = (shop.serve(&[]).await, shop.serve(&other_redis).await);
         right.client.make(1, 1).await;
-        buy(&right, 1).await.ok();
+        let cart = json!({"lines": [{"variant_id": 1, "quantity": 1}]});
+        right.client.post("/v1/orders/7/lock", cart).await.ok();
 
         let count = wrong.client.change(1, "reset", json!({"quantity": 1}));
-        for refused in <[_; 2]>::from(tokio::join!(buy(&wrong, 1), count)) {
+        let payment = wrong.client.post("/v1/orders/7/reserve", json!({}));
+        let status = wrong.client.get("/v1/orders/7");
+        for refused in <[_; 4]>::from(tokio::join!(buy(&wrong, 1), count, payment, status)) {
             refused.is_problem(503, "resident_unavailable");
         }
         assert_eq!(wrong.client.get("/readyz").await.status, 503);
@@ -120,9 +130,15 @@ async fn an_instance_with_another_redis_neither_sells_nor_starts() {
         buy(&right, 1).await.is_problem(409, "insufficient_stock");
 
         drop((right, wrong));
-        let serve = ["serve", "--bind", "127.0.0.1:0"];
-        let (status, said) = shop.run(&serve, &other_redis).await;
-        assert!(status == Some(1) && said.contains(OTHER_REDIS), "{said}");
+        shop.assert_cannot_start(&other_redis).await;
+        // Older versions have stored no name.
+        shop.backend
+            .run_sql("DELETE FROM stock_facts WHERE name = 'resident_redis'")
+            .await;
+        shop.assert_cannot_start(&other_redis).await;
+        buy(&shop.serve(&[]).await, 1)
+            .await
+            .is_problem(409, "insufficient_stock");
     };
     tokio::join!(
         check(Backend::sqlite().await),
@@ -152,14 +168,34 @@ async fn the_same_redis_is_accepted_under_another_name_and_after_losing_its_data
     let first = shop.serve(&[]).await;
     first.client.make(1, 5).await;
     buy(&first, 1).await.ok();
-    let second = shop.serve(&[("REDIS_HOST", "localhost")]).await;
+    let other_name = [("REDIS_HOST", "localhost")];
+    let second = shop.serve(&other_name).await;
     buy(&second, 1).await.ok();
 
+    first
+        .client
+        .change(1, "add", json!({"quantity": 1}))
+        .await
+        .ok();
+
     shop.redis.command(&["FLUSHDB"]).await.unwrap();
-    buy(&second, 1).await.ok();
+    buy(&first, 1).await.ok();
     drop((first, second));
     shop.redis.command(&["FLUSHDB"]).await.unwrap();
-    buy(&shop.serve(&[]).await, 1).await.ok();
+    buy(&shop.serve(&other_name).await, 1).await.ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_redis_has_moved_with_its_data_the_former_address_is_refused() {
+    let shop = Shop::on(Backend::sqlite().await).await;
+    let instance = shop.serve(&[]).await;
+    instance.client.make(1, 5).await;
+    buy(&instance, 1).await.ok();
+    drop(instance);
+    shop.redis.command(&["SWAPDB", "0", "1"]).await.unwrap();
+    let moved = shop.serve(&[("REDIS_DB", "1")]).await;
+    assert_eq!(buy(&moved, 1).await.ok()["available_stock"], 3);
+    shop.assert_cannot_start(&[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -80,20 +80,27 @@ pub(crate) fn file_parser() -> impl clap::builder::TypedValueParser<Value = Path
 
     PathBufValueParser::new().try_map(|path| {
         let text = path.to_string_lossy();
-        let is_variable = |name: &str| name.chars().all(|c| c.is_ascii_uppercase() || c == '_');
         if text.contains("://") {
             return Err("expected a file, not a URL");
         }
-        if text
-            .split_once('=')
-            .is_some_and(|(name, _)| is_variable(name))
-        {
-            return Err(
-                "expected a file; put a variable before `stock`, or ./ before a file's name",
-            );
+        if is_assignment(&text) {
+            return Err("there is no such file; put a variable before `stock`, or ./ before the name of a new file");
         }
         Ok(path)
     })
+}
+
+/// Whether an argument looks like `NAME=value`, and does not start with an existing file or folder.
+fn is_assignment(argument: &str) -> bool {
+    let is_name = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+    let first_part = argument
+        .split(std::path::is_separator)
+        .next()
+        .unwrap_or_default();
+    argument
+        .split_once('=')
+        .is_some_and(|(name, _)| is_name(name))
+        && !Path::new(first_part).exists()
 }
 
 /// Parses on and off.

@@ -179,7 +179,7 @@ async fn errors_of_commands_say_what_to_do() {
         (
             &["import", "-", "--column", "sku=Artikel", "quantity=Bestand"],
             2,
-            "unexpected argument 'quantity=Bestand' found",
+            "unexpected argument 'quantity=***' found",
         ),
         (&["import", "-", " "], 2, "unexpected argument ' ' found"),
         (
@@ -187,7 +187,11 @@ async fn errors_of_commands_say_what_to_do() {
             2,
             "set REDIS_PORT",
         ),
-        (&["logs", "prune", "--before", "soon"], 2, "an age like 90d"),
+        (
+            &["logs", "prune", "--before", "soon"],
+            2,
+            "an age such as 90d",
+        ),
         (
             &["logs", "prune", "--before", "1d"],
             1,

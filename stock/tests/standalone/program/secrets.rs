@@ -125,7 +125,8 @@ async fn a_stray_assignment_never_shows_its_value() {
         "DATABASE_PASSWORD",
         "REDIS_PASSWORD",
         "STOCK_API_TOKEN",
-        "DB_PASS",
+        "S3_PASS",
+        "password",
     ] {
         let assignment = format!("{name}={secret}");
         for command in [
@@ -147,6 +148,8 @@ async fn a_stray_assignment_never_shows_its_value() {
             assert_eq!(output.status.code(), Some(2), "{command:?}: {said}");
         }
     }
-    let output = run(&folder, &["backup", "day=8.db"], &[]).await;
-    assert!(output.status.success(), "{output:?}");
+    for args in [["backup", "./day=8.db"], ["restore", "day=8.db"]] {
+        let output = run(&folder, &args, &[]).await;
+        assert!(output.status.success(), "{output:?}");
+    }
 }

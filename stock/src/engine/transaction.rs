@@ -31,6 +31,7 @@ use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::RowWrite;
 use crate::domain::unit_of_work::Changeset;
+use crate::error_chain::chain;
 use crate::metrics::RepositoryMetrics;
 use crate::store::conflict::ConflictCause;
 use crate::store::{LockedData, RowLockWait, Store, StoreError, Transaction};
@@ -255,8 +256,13 @@ impl Batch<'_, '_> {
         loop {
             let (_, changeset) = self.apply_in_memory(locked.clone());
             let searching = timeout(TAKEN_KEY_SEARCH_TIMEOUT, self.store.taken_keys(&changeset));
-            let Ok(Ok(taken)) = searching.await else {
-                return;
+            let taken = match searching.await {
+                Ok(Ok(taken)) => taken,
+                Ok(Err(error)) if !error.is_outage() => {
+                    tracing::warn!(error = %chain(&error), "cannot search for keys that other transactions are inserting");
+                    return;
+                }
+                _ => return,
             };
             if !self.remove_jobs(|job| taken.affects(&job.request).then_some(JobOutcome::KeyTaken))
             {

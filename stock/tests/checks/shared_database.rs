@@ -71,11 +71,9 @@ async fn follow_upgrade_step(backend: &Backend, words: &str) {
 }
 
 async fn a_mixed_table_can_be_separated(backend: &Backend) {
-    // A program that had migrated first, as version 0.2.0 left it.
+    // The rollback leaves the table as version 0.2.0 does.
     migrate_program(&backend.url, TIMESTAMP).await.unwrap();
-    let mix = "INSERT INTO _sqlx_migrations SELECT * FROM stock_migrations;
-        DROP TABLE stock_migrations";
-    backend.run_sql(mix).await;
+    follow_upgrade_step(backend, "INSERT INTO _sqlx_migrations").await;
     assert_eq!(deliver(&backend.url).await, 1);
     migrate_program(&backend.url, TIMESTAMP).await.unwrap_err();
 

@@ -24,6 +24,8 @@ const WRONG_TOTAL_ERROR: &str = "the row looks like a totals row, but does not e
 pub(super) enum Objection {
     /// The quantity may include units that are not for sale.
     HeldBack,
+    /// The quantity has only the available units, and the record has open orders.
+    OrdersLeftOut,
     /// The row has a sign of totals, and the sum of other rows.
     Subtotal,
     /// The last row has a word for totals, but not the sum of the others.
@@ -118,7 +120,7 @@ impl Objection {
     /// The name under which the user can accept the row. Without one, the row must be corrected.
     fn doubt(&self) -> Option<Doubt> {
         match self {
-            Self::HeldBack => Some(Doubt::HeldBack),
+            Self::HeldBack | Self::OrdersLeftOut => Some(Doubt::HeldBack),
             Self::Subtotal | Self::WrongTotal => Some(Doubt::Totals),
             Self::Lookalike(_) | Self::SkuList => Some(Doubt::NewSkus),
             Self::NotCounted => Some(Doubt::Absent),
@@ -177,6 +179,11 @@ impl Objection {
                 "these units cannot be sold, but the quantity may include them. {}",
                 columns.advice_for_available_units()
             ),
+            Self::OrdersLeftOut => "the column has only available units, but becomes the whole \
+                stock, so the item's open orders would be subtracted twice. Unless the other system \
+                does not know these orders, read a column that includes their units instead, with \
+                --column quantity=HEADER"
+                .into(),
             Self::Subtotal => "the row has a word for totals or an empty cell, and the sum of \
                 other rows. If it is a totals row, delete all such rows, or their units count twice"
                 .into(),

@@ -160,7 +160,7 @@ impl Columns {
     }
 
     /// Whether the quantity leaves out the units of open orders.
-    pub(super) fn quantity_is_available_units(&self) -> bool {
+    pub(crate) fn quantity_is_available_units(&self) -> bool {
         self.is_named_available || self.quantity_is_one_of(AVAILABLE_HEADERS)
     }
 

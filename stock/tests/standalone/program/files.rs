@@ -1,6 +1,7 @@
 //! `stock import` and `stock export` on SQLite.
 
 mod advice;
+mod available;
 mod control_total;
 mod deliveries;
 mod doubts;

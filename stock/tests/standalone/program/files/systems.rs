@@ -89,18 +89,6 @@ async fn a_shopify_import_with_committed_units_advises_the_available_column() {
 }
 
 #[tokio::test]
-async fn an_import_of_available_units_is_silent_if_the_record_has_open_orders() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,stock\nA,10\n").await;
-    let inventory = shop.inventory().await;
-    inventory.order("42").lock([("A", 2)]).await.unwrap();
-    inventory.close().await;
-    let file = format!("{SHOPIFY}\nA,0,2,8,10,\n");
-    let said = shop.import(file, &AVAILABLE).await;
-    said.is_clean();
-}
-
-#[tokio::test]
 async fn an_import_recognizes_a_header_with_full_width_brackets() {
     let shop = Shop::sqlite();
     let file = "SKU,On hand (current),On hand（new）\nA,10,7\n";

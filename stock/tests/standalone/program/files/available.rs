@@ -1,0 +1,77 @@
+//! Files with a column of available units.
+
+use crate::support::files::{Shop, counted, levels};
+
+/// A shop with ten mugs, of which four are paid, and five caps.
+async fn shop_with_order() -> Shop {
+    let shop = Shop::sqlite();
+    shop.apply("sku,qty\nMUG,10\nCAP,5\n").await.is_clean();
+    let inventory = shop.inventory().await;
+    let order = inventory.order("42");
+    order.lock([("MUG", 4)]).await.unwrap();
+    order.reserve().await.unwrap();
+    inventory.close().await;
+    shop
+}
+
+#[tokio::test]
+async fn available_units_are_doubted_as_the_stock_of_a_record_with_open_orders() {
+    for (header, flag) in [
+        ("Free", "--column=available=Free"),
+        ("Available", "--column=quantity=Available"),
+    ] {
+        let shop = shop_with_order().await;
+        let file = format!("sku,Physical,Reserved,{header}\nMUG,11,4,7\nCAP,3,0,3\n");
+        let said = shop.stops_at(&file, &[flag]).await;
+        said.has_error("invalid: line 2", "--column quantity=HEADER")
+            .has_error("invalid: line 2", "--accept held-back")
+            .has_messages(1);
+        shop.apply_with(&file, &["--column=quantity=Physical"])
+            .await
+            .is_clean();
+        assert_eq!(shop.levels().await, levels(&[("MUG", 11), ("CAP", 3)]));
+        shop.apply_with(&file, &[flag, "--accept=held-back"])
+            .await
+            .is_clean();
+        assert_eq!(shop.levels().await, levels(&[("MUG", 7), ("CAP", 3)]));
+    }
+}
+
+#[tokio::test]
+async fn available_units_are_not_doubted_if_they_do_not_replace_the_stock() {
+    for (row, flag, mugs) in [
+        ("MUG,6", "--add=7", 16),
+        ("MUG,6", "--create-only", 10),
+        ("MUG,not stocked", "--absent=keep", 10),
+    ] {
+        let shop = shop_with_order().await;
+        let file = format!("sku,Free\n{row}\nPEN,2\n");
+        shop.apply_with(file, &["--column=available=Free", flag])
+            .await
+            .is_clean();
+        let right = [("MUG", mugs), ("CAP", 5), ("PEN", 2)];
+        assert_eq!(shop.levels().await, levels(&right), "{flag}");
+    }
+}
+
+#[tokio::test]
+async fn only_a_count_in_an_export_may_list_orders_that_have_ended() {
+    let shop = shop_with_order().await;
+    let export = shop.export().await;
+    let said = shop
+        .stops_at(&export, &["--column=quantity=available_stock"])
+        .await;
+    said.has_error("invalid: ", "subtracted twice");
+
+    let inventory = shop.inventory().await;
+    inventory.order("42").cancel().await.unwrap();
+    inventory.close().await;
+    let count = counted(&export, &[("MUG", 9)]);
+    let other_system = "SKU,Stock,Reserved stock,Counted\nMUG,10,4,9\n";
+    for (file, flags) in [(&*count, &["--column=expected="][..]), (other_system, &[])] {
+        let said = shop.stops_at(file, flags).await;
+        said.has_error("invalid: ", "--accept held-back");
+    }
+    shop.apply(count).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("MUG", 9), ("CAP", 5)]));
+}

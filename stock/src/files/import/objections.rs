@@ -1,5 +1,5 @@
 //! Why a row is not applied, although each of its cells can be read. Every check of the first pass
-//! raises its findings here, and only here does `--accept` set them aside.
+//! raises its findings here, where `--accept` sets them aside.
 
 use std::collections::HashMap;
 

@@ -12,7 +12,7 @@ use super::repeats::{RepeatFinder, Repeats};
 use super::totals::TotalsCheck;
 use crate::domain::operation::Id;
 use crate::files::read::file::StockFile;
-use crate::files::read::options::Absent;
+use crate::files::read::options::{Absent, Doubt};
 use crate::files::read::reader::ReadSummary;
 use crate::files::read::rows::RowEntry;
 use crate::inventory::Inventory;
@@ -122,6 +122,13 @@ impl FirstPassFindings {
         }
         let total = TotalsCheck::closing_total(&checks.totals, &mut objections);
         let closing_total = total.and_then(|(line, has_sum)| has_sum.then_some(line));
+        if let Some(line) = seen.cut_off.filter(|line| Some(*line) != closing_total) {
+            let cause = format!(
+                "the file may be cut off, because its last row, in line {line}, lacks cells; \
+                 download or export it again"
+            );
+            objections.raise_for_file(Doubt::ShortRows, &cause);
+        }
         let mut line_blocking_removals = None;
         if options.absent == Absent::Zero {
             absent.check(file, &listing, &seen.warehouses, &mut objections);

@@ -15,7 +15,8 @@ use super::number::{
     NO_QUANTITY_WORDS, NOT_STOCKED, NumberError, SOLD_OUT_WORDS, is_one_of, parse_negative_number,
     parse_whole_number,
 };
-use super::options::Negative;
+use super::options::{Doubt, Negative};
+use super::reader::Surroundings;
 use super::rows::{QuantityCell, RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
 use super::source::{ENCODING_ADVICE, is_illegible};
@@ -47,31 +48,28 @@ const BROKEN_QUOTES_ERROR: &str = "a quote is never closed, or text follows it; 
 const EMBEDDED_ROWS_ERROR: &str = "a quoted cell holds whole rows; add --quotes text if its \
     quotes belong to the text, or --quotes csv if it is one cell";
 
+const SHORT_ROW_ERROR: &str = "the row has fewer cells than the others, so a value may be cut off \
+    or in the wrong column; add the missing cells. If the file only omits empty cells at the end \
+    of a row, add --accept short-rows";
+
 /// The text of one row.
 pub(super) struct RowCells<'a> {
     file: &'a StockFile,
     columns: &'a Columns,
-    line: u64,
+    row: &'a TextRow,
     cells: Vec<&'a str>,
-    quote_issue: Option<QuoteIssue>,
-    /// The last value above this row in the column that says whether an item is tracked.
-    tracking_above: &'a str,
+    around: &'a Surroundings,
 }
 
 impl<'a> RowCells<'a> {
-    pub(super) fn new(file: &'a StockFile, row: &'a TextRow, tracking_above: &'a str) -> Self {
+    pub(super) fn new(file: &'a StockFile, row: &'a TextRow, around: &'a Surroundings) -> Self {
         Self {
             file,
             columns: file.columns(),
-            line: row.line,
+            row,
             cells: row.cells(),
-            quote_issue: row.quote_issue,
-            tracking_above,
+            around,
         }
-    }
-
-    pub(super) fn is_header(&self) -> bool {
-        self.cells == self.columns.headers()
     }
 
     pub(super) fn parse_entry(&self) -> RowEntry<Row> {
@@ -89,7 +87,7 @@ impl<'a> RowCells<'a> {
         let illegible = self.cells.iter().any(|cell| is_illegible(cell));
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
         RowEntry {
-            line: self.line,
+            line: self.row.line,
             content,
             guesses: name
                 .as_ref()
@@ -99,7 +97,7 @@ impl<'a> RowCells<'a> {
             numbers: self.unit_positions().map(|at| self.signed_number_at(at)),
             label: self.totals_label(),
             lacks_sku_and_id: !self.has_sku_or_variant_id(),
-            cells_hash: hasher.hash_one((&self.cells, illegible.then_some(self.line))),
+            cells_hash: hasher.hash_one((&self.cells, illegible.then_some(self.row.line))),
         }
     }
 
@@ -138,7 +136,7 @@ impl<'a> RowCells<'a> {
 
     /// Rejects a row whose cells may be in the wrong columns.
     fn check_cells_match_columns(&self) -> Result<(), RowProblem> {
-        match self.quote_issue {
+        match self.row.quote_issue {
             Some(QuoteIssue::Broken) => return Err(self.row_problem(BROKEN_QUOTES_ERROR)),
             Some(QuoteIssue::HoldsRows) => return Err(self.row_problem(EMBEDDED_ROWS_ERROR)),
             None => {}
@@ -159,12 +157,28 @@ impl<'a> RowCells<'a> {
                 "the row ends before the column {lacking}; add the missing cells, or delete \
                 the row"
             )
+        } else if self.is_short() && !self.file.options.accept.contains(&Doubt::ShortRows) {
+            SHORT_ROW_ERROR.to_owned()
         } else if beyond.any(|cell| !cell.is_empty()) {
             format!("a value is in a column without a header; {quotes}")
         } else {
             return Ok(());
         };
         Err(self.row_problem(cause))
+    }
+
+    /// Whether the row has fewer cells than those around it. WooCommerce's rows only get longer.
+    pub(super) fn is_short(&self) -> bool {
+        let (width, above) = (self.row.width(), self.around.width_above);
+        // A download that stops within a row leaves no line ending.
+        if !self.row.has_line_ending {
+            return width < above.unwrap_or(self.named_column_count());
+        }
+        let below = self.around.below.as_ref();
+        above.is_some_and(|above| width < above)
+            && below.is_none_or(|below| width < below.width())
+            && self.columns.accepts_cell_count(width)
+            && !self.columns.is_expected_cell_count(width)
     }
 
     /// The number of columns, without those at the end that have no header.
@@ -190,7 +204,7 @@ impl<'a> RowCells<'a> {
             return Ok(None);
         }
         Ok(Some(Row {
-            line: self.line,
+            line: self.row.line,
             name: self.parse_record_name()?,
             product_id: self.id(ColumnRole::ProductId)?,
             quantity: quantity?,
@@ -366,13 +380,16 @@ impl<'a> RowCells<'a> {
         let text = self.text(position);
         if text.contains(char::REPLACEMENT_CHARACTER) {
             let cause = format_args!("the cell has bytes that cannot be read; {ENCODING_ADVICE}");
-            return self.columns.cell_problem(self.line, position, text, cause);
+            return self
+                .columns
+                .cell_problem(self.row.line, position, text, cause);
         }
-        self.columns.cell_problem(self.line, position, text, cause)
+        self.columns
+            .cell_problem(self.row.line, position, text, cause)
     }
 
     fn row_problem(&self, cause: impl Display) -> RowProblem {
         let text = self.cells.join(&self.file.header.delimiter.to_string());
-        self.columns.cell_problem(self.line, None, text, cause)
+        self.columns.cell_problem(self.row.line, None, text, cause)
     }
 }

@@ -26,6 +26,8 @@ pub(super) struct LineReader {
     /// Whether the previous line ended with `\r`. If so, a following `\n` is part of that line
     /// ending.
     is_after_return: bool,
+    /// The number of the line that follows the last line ending, once it has been read.
+    pub(super) unterminated_line: Option<u64>,
 }
 
 impl LineReader {
@@ -35,6 +37,7 @@ impl LineReader {
             ahead: VecDeque::new(),
             number: 1,
             is_after_return: false,
+            unterminated_line: None,
         })
     }
 
@@ -76,6 +79,7 @@ impl LineReader {
         loop {
             let buffer = self.text.fill_buf()?;
             if buffer.is_empty() {
+                self.unterminated_line.get_or_insert(number);
                 return Ok(Some(line).filter(|line| !line.is_empty()));
             }
             let end = buffer.iter().position(|byte| matches!(byte, b'\n' | b'\r'));

@@ -56,8 +56,8 @@ pub(crate) struct Options {
     /// then optional.
     #[arg(long)]
     pub(crate) regroup: bool,
-    /// Take the rows as written despite this doubt: held-back, totals, new-skus, absent or again.
-    /// Can be repeated.
+    /// Take the rows as written despite this doubt: held-back, totals, new-skus, absent, again
+    /// or short-rows. Can be repeated.
     #[arg(long, value_name = "NAME", hide_possible_values = true)]
     pub(crate) accept: Vec<Doubt>,
 }
@@ -109,6 +109,7 @@ pub(crate) enum Doubt {
     NewSkus,
     Absent,
     Again,
+    ShortRows,
 }
 
 /// What a quote at the start of a cell means.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::cells::RowCells;
 use super::file::StockFile;
 use super::rows::{Row, RowEntry};
-use super::table::TextRowReader;
+use super::table::{TextRow, TextRowReader};
 use super::totals::{Label, word_for_totals};
 use crate::domain::operation::Id;
 use crate::files::error::FileError;
@@ -22,6 +22,18 @@ pub(crate) struct ReadSummary {
     pub(crate) unnumbered: Vec<String>,
     /// The first line that may name a record, but cannot be read.
     pub(crate) unreadable: Option<u64>,
+    /// The line of the last row, if cells are missing from it.
+    pub(crate) cut_off: Option<u64>,
+}
+
+/// What the rows around a row show about it.
+#[derive(Debug, Default)]
+pub(super) struct Surroundings {
+    /// The last value above in the column that says whether the other system tracks an item.
+    pub(super) tracking_above: String,
+    /// The number of cells in the nearest row above that fits the header.
+    pub(super) width_above: Option<usize>,
+    pub(super) below: Option<TextRow>,
 }
 
 /// Reads and validates the rows below the header.
@@ -29,8 +41,7 @@ pub(crate) struct ReadSummary {
 pub(crate) struct RowReader<'a> {
     file: &'a StockFile,
     table: TextRowReader,
-    /// The last value in the column that says whether the other system tracks an item.
-    tracking: String,
+    around: Surroundings,
     pub(crate) seen: ReadSummary,
 }
 
@@ -38,29 +49,45 @@ impl<'a> RowReader<'a> {
     /// Starts at the first row. Earlier readers must no longer be used, because they share the file
     /// position.
     pub(crate) fn new(file: &'a StockFile) -> Result<Self, FileError> {
-        Ok(Self {
+        let mut reader = Self {
             file,
             table: file.reader_below_header()?,
-            tracking: String::new(),
+            around: Surroundings::default(),
             seen: ReadSummary::default(),
-        })
+        };
+        reader.around.below = reader.next_row()?;
+        Ok(reader)
     }
 
     pub(crate) fn next_entry(&mut self) -> Result<Option<RowEntry<Row>>, FileError> {
+        let Some(row) = self.around.below.take() else {
+            return Ok(None);
+        };
+        self.around.below = self.next_row()?;
+        let cells = RowCells::new(self.file, &row, &self.around);
+        let entry = cells.parse_entry();
+        self.seen.note_row(&cells, &entry);
+        if self.around.below.is_none() && cells.is_short() {
+            self.seen.cut_off = Some(row.line);
+        }
+        let columns = self.file.columns();
+        if columns.accepts_cell_count(row.width()) {
+            self.around.width_above = Some(row.width());
+        }
+        if let Some((position, _)) = columns.tracker
+            && !row.cell(position).is_empty()
+        {
+            self.around.tracking_above = row.cell(position).to_owned();
+        }
+        Ok(Some(entry))
+    }
+
+    /// Skips further copies of the header row, which printed lists and concatenated files contain.
+    fn next_row(&mut self) -> Result<Option<TextRow>, FileError> {
         let columns = self.file.columns();
         while let Some(row) = self.table.next_row(Some(columns))? {
-            let cells = RowCells::new(self.file, &row, &self.tracking);
-            // Skip further copies of the header row, which printed lists and concatenated files
-            // contain.
-            if !cells.is_header() {
-                let entry = cells.parse_entry();
-                self.seen.note_row(&cells, &entry);
-                if let Some((position, _)) = columns.tracker
-                    && !row.cell(position).is_empty()
-                {
-                    row.cell(position).clone_into(&mut self.tracking);
-                }
-                return Ok(Some(entry));
+            if row.cells() != columns.headers() {
+                return Ok(Some(row));
             }
         }
         Ok(None)

@@ -30,6 +30,7 @@ pub(super) struct TextRow {
     /// How many lines the row spans.
     lines: usize,
     cells: Vec<String>,
+    pub(super) has_line_ending: bool,
     pub(super) quote_issue: Option<QuoteIssue>,
 }
 
@@ -46,6 +47,10 @@ impl TextRow {
     /// The cells without padding.
     pub(super) fn cells(&self) -> Vec<&str> {
         self.cells.iter().map(|cell| cell.trim()).collect()
+    }
+
+    pub(super) fn width(&self) -> usize {
+        self.cells.len()
     }
 
     fn has_text(&self) -> bool {
@@ -157,9 +162,11 @@ impl TextRowReader {
     }
 
     fn finish_row(&self, splitter: RowSplitter, lines: usize) -> TextRow {
+        let line = self.lines.next_line_number();
         TextRow {
-            line: self.lines.next_line_number(),
+            line,
             lines,
+            has_line_ending: self.lines.unterminated_line != Some(line + lines as u64 - 1),
             cells: splitter.cells,
             quote_issue: None,
         }

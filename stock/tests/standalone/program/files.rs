@@ -11,6 +11,7 @@ mod numbers;
 mod products;
 mod rules;
 mod shapes;
+mod short_rows;
 mod sums;
 mod systems;
 mod totals;

@@ -58,7 +58,7 @@ impl RowCells<'_> {
     fn may_have_moved(&self, column: usize, position: usize) -> bool {
         let (found, expected) = (self.cells.len(), self.named_column_count());
         let may_be_in_second_row = found + 1 >= 2 * expected && position + 1 >= expected;
-        if self.quote_issue.is_some() || may_be_in_second_row {
+        if self.row.quote_issue.is_some() || may_be_in_second_row {
             true
         } else if column == 0 && is_number(self.text(Some(0))) {
             position == 0

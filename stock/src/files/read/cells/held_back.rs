@@ -44,7 +44,7 @@ impl RowCells<'_> {
         let own = self.text(Some(tracker));
         // BigCommerce counts a product, or the options in the rows below it, or neither.
         let is_counted_elsewhere = match own {
-            "" => is_one_of(self.tracking_above, &["by product", "none"]),
+            "" => is_one_of(&self.around.tracking_above, &["by product", "none"]),
             _ => is_one_of(own, &["by option", "none"]),
         };
         // The other systems write 0, so any other number is the user's.

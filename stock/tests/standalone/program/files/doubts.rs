@@ -267,9 +267,30 @@ fn again() -> Vec<Case> {
     vec![list, delivery]
 }
 
+fn short_rows() -> Vec<Case> {
+    let case = Case {
+        file: "sku,qty,price / CAP,7,3 / MUG,12",
+        filler: "#,0,1",
+        advice: "add the missing cells",
+        new_file: Some("sku,qty,price / CAP,7,3 / MUG,125,2"),
+        right: "CAP=7 MUG=125",
+        accepted: Some(("short-rows", "CAP=7 MUG=12")),
+        ..Case::default()
+    };
+    vec![case]
+}
+
 #[tokio::test]
 async fn each_doubt_stops_the_import_until_the_file_is_corrected_or_the_doubt_is_accepted() {
-    let cases = [held_back(), totals(), new_skus(), absent(), again()].concat();
+    let cases = [
+        held_back(),
+        totals(),
+        new_skus(),
+        absent(),
+        again(),
+        short_rows(),
+    ]
+    .concat();
     let tested = cases.iter().map(|case| case.accepted.unwrap().0.to_owned());
     let names = names_of_doubts(&Shop::sqlite()).await;
     assert_eq!(BTreeSet::from_iter(tested), names);
@@ -482,7 +503,7 @@ async fn ordinary_files_and_those_that_only_resemble_a_doubtful_one_are_applied_
             "CAP=3 MUG=0",
         ),
         ("", "sku,title,qty / MUG,\"Best\" mug,5", "", "MUG=5"),
-        ("", "sku,qty,note / MUG,5", "", "MUG=5"),
+        ("", "sku,qty,note / MUG,5 / ", "", "MUG=5"),
         (
             "MUG,1",
             "sku,variant_id,counted / CAP,123456789012345000,2",

@@ -98,7 +98,7 @@ async fn an_import_accepts_unescaped_quotes_if_the_number_of_cells_fits() {
 #[tokio::test]
 async fn an_import_rejects_only_the_row_that_has_a_broken_quote() {
     let shop = Shop::sqlite();
-    let file = "sku,title,qty\nA,x,5\nX,\"1\", 2\" x,3\nB,x,7\n\"Y,x,1\nC,\"x\",90\nZ,\"cut";
+    let file = "sku,title,qty\nA,x,5\nX,\"1\", 2\" x,3\nB,x,7\n\"Y,x,1\nC,\"x\",90\nZ,\"cut\n";
     let said = shop.apply_with(file, &["--skip-invalid"]).await;
     said.is(1, "3 created, 0 reset, 0 unchanged, 3 invalid")
         .has_error("invalid: line 3", "expected 3 cells, found 4")

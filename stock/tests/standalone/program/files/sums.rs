@@ -131,7 +131,7 @@ async fn a_row_with_misplaced_cells_skips_only_the_variants_that_it_can_mean() {
         let shop = Shop::sqlite();
         shop.apply("sku,variant_id,qty\nB,1,100\n").await;
         let said = shop
-            .apply_with(rows, &["--repeats=add", "--skip-invalid"])
+            .apply_with(format!("{rows}\n"), &["--repeats=add", "--skip-invalid"])
             .await;
         let right = if is_skipped { 100 } else { 5 };
         assert_eq!(

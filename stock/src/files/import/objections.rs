@@ -65,7 +65,7 @@ pub(super) enum Objection {
 #[derive(Debug)]
 pub(super) struct Objections {
     accepted: Vec<Doubt>,
-    /// The first objection to each row, by line number.
+    /// The first objection to each row, by line number, unless another concerns the whole file.
     pub(super) to_rows: HashMap<u64, Objection>,
     pub(super) to_file: Vec<String>,
 }
@@ -84,11 +84,12 @@ impl Objections {
     }
 
     pub(super) fn raise(&mut self, line: u64, objection: Objection) {
-        if !objection
-            .doubt()
-            .is_some_and(|doubt| self.is_accepted(doubt))
-        {
-            self.to_rows.entry(line).or_insert(objection);
+        match objection.doubt() {
+            Some(doubt) if self.is_accepted(doubt) => {}
+            _ if self.to_rows.contains_key(&line) && !objection.concerns_whole_file() => {}
+            _ => {
+                self.to_rows.insert(line, objection);
+            }
         }
     }
 
@@ -108,15 +109,16 @@ impl Objections {
 
     /// Whether skipping rows would not help, because the whole file is in doubt.
     pub(super) fn concern_whole_file(&self) -> bool {
-        !self.to_file.is_empty()
-            || self
-                .to_rows
-                .values()
-                .any(|objection| *objection == Objection::RepeatedList)
+        !self.to_file.is_empty() || self.to_rows.values().any(Objection::concerns_whole_file)
     }
 }
 
 impl Objection {
+    /// Whether the row shows a fault that other rows may have too, without any sign.
+    pub(super) fn concerns_whole_file(&self) -> bool {
+        matches!(self, Self::Subtotal | Self::WrongTotal | Self::RepeatedList)
+    }
+
     /// The name under which the user can accept the row. Without one, the row must be corrected.
     fn doubt(&self) -> Option<Doubt> {
         match self {
@@ -135,7 +137,7 @@ impl Objection {
         }
     }
 
-    /// The message about a row. `None` if the row names no record, and so has a message already.
+    /// The message about a row. `None` if the row has neither a name nor a quantity.
     pub(super) fn problem(
         &self,
         entry: &RowEntry<ResolvedRow>,
@@ -157,6 +159,10 @@ impl Objection {
             (Self::Contradiction { role, .. }, Some(row)) => {
                 row.problem_in_column(columns, *role, cause)
             }
+            _ if let Err(own) = &entry.content => RowProblem {
+                cause,
+                ..own.clone()
+            },
             _ => entry.name.as_ref()?.problem(entry.line, columns, cause),
         };
         problem.topic = match self {

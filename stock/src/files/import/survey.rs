@@ -43,7 +43,7 @@ pub(crate) struct FirstPassFindings {
     pub(super) list: List,
     pub(crate) absent: AbsentRecords,
     /// The first line that keeps `--absent zero` from removing units, because it may be meant for
-    /// one of the absent records, or shows that rows are missing.
+    /// one of the absent records.
     pub(crate) line_blocking_removals: Option<u64>,
     /// The first warehouses that have records. Only read if the file has one without a number.
     pub(crate) stored_warehouses: Vec<Id>,
@@ -120,8 +120,7 @@ impl FirstPassFindings {
         if !seen.unnumbered.is_empty() {
             stored_warehouses = store.first_warehouses(MAX_LISTED_WAREHOUSES).await?;
         }
-        let total = TotalsCheck::closing_total(&checks.totals, &mut objections);
-        let closing_total = total.and_then(|(line, has_sum)| has_sum.then_some(line));
+        let closing_total = TotalsCheck::closing_total(&checks.totals, &mut objections);
         if let Some(line) = seen.cut_off.filter(|line| Some(*line) != closing_total) {
             let cause = format!(
                 "the file may be cut off, because its last row, in line {line}, lacks cells; \
@@ -132,11 +131,7 @@ impl FirstPassFindings {
         let mut line_blocking_removals = None;
         if options.absent == Absent::Zero {
             absent.check(file, &listing, &seen.warehouses, &mut objections);
-            let wrong_total = total
-                .map(|(line, _)| line)
-                .filter(|line| objections.to_rows.contains_key(line));
-            let unclear = objections.lines_with_doubtful_sku();
-            let unclear = unclear.chain(seen.unreadable).chain(wrong_total);
+            let unclear = objections.lines_with_doubtful_sku().chain(seen.unreadable);
             line_blocking_removals = unclear.min().filter(|_| !absent.keys.is_empty());
         }
         checks.repeats.extend_to_whole_records(&mut objections);
@@ -177,7 +172,7 @@ impl FirstPassFindings {
 
     pub(super) fn objection_to(&self, entry: &RowEntry<ResolvedRow>) -> Option<Objection> {
         let own = self.objections.to_rows.get(&entry.line).cloned();
-        let own = own.filter(|_| entry.content.is_ok());
+        let own = own.filter(|own| entry.content.is_ok() || own.concerns_whole_file());
         own.or_else(|| self.invalid.objection_to(entry.valid_row()?))
     }
 }

@@ -102,7 +102,8 @@ impl TotalsCheck {
         let label = entry
             .label
             .filter(|_| entry.content.is_err() || new_sku.is_some());
-        if label.is_some() && new_sku.is_some_and(|sku| is_reserved_label(sku.as_str())) {
+        let is_reserved = new_sku.is_some_and(|sku| is_reserved_label(sku.as_str()));
+        if label.is_some() && is_reserved {
             to.raise(entry.line, Objection::ReservedLabel);
         }
         let Some(number) = number else {
@@ -113,7 +114,10 @@ impl TotalsCheck {
         let sku = entry.name.as_ref().and_then(|name| name.sku.as_ref());
         let is_sum = self.all.rows > 1 && (self.all.is(number) || self.group.is(number));
         if label.is_some() && (is_sum || self.sums_item(sku, number)) {
-            to.raise(entry.line, Objection::Subtotal);
+            // Rows like an invalid one are left out whatever their numbers, so none counts twice.
+            if entry.content.is_ok() && !is_reserved {
+                to.raise(entry.line, Objection::Subtotal);
+            }
             self.group = RunningTotal::default();
             return;
         }
@@ -136,9 +140,8 @@ impl TotalsCheck {
         }
     }
 
-    /// Returns the line of the total below all other rows, if there is one, and whether it has the
-    /// sum in all these columns. If so, it is skipped.
-    pub(super) fn closing_total(columns: &[Self], to: &mut Objections) -> Option<(u64, bool)> {
+    /// Returns the line of the total below all other rows, if it has the sum in all these columns.
+    pub(super) fn closing_total(columns: &[Self], to: &mut Objections) -> Option<u64> {
         for Self { first, all, .. } in columns {
             if let Some((line, number)) = first.filter(|_| all.rows > 2)
                 && all.is(number.saturating_mul(2))
@@ -153,7 +156,7 @@ impl TotalsCheck {
         } else {
             to.raise(line, Objection::WrongTotal);
         }
-        Some((line, has_sum))
+        has_sum.then_some(line)
     }
 
     /// Whether a label such as `MUG Total` has the SKU and the sum of the current item.

@@ -529,7 +529,6 @@ async fn skip_invalid_skips_all_rows_of_a_doubtful_record_but_not_a_doubt_about_
         ("MUG,A,5,0 / MUG,B,3,2", "--repeats add"),
         ("MUG,A,5,0 / MUG,B,5,2", "--repeats agree"),
         ("MUG,A,5,0 / MUG,B,3,2", "--add n1"),
-        ("MUG,A,5,0 / MUG,B,3,0 / MUG,Total,8,0", "--add n1"),
         ("MUG,A,5,0 / MUG,B,,0", "--repeats add"),
         ("MUG,A,5,0 / MUG,B,4O,0", ""),
         ("MUG,A,5,0 / MUG,B,5,0", ""),

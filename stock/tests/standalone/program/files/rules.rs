@@ -167,12 +167,7 @@ async fn an_import_zeroes_no_missing_record_while_a_row_is_unreadable() {
     let shop = Shop::sqlite();
     shop.apply("sku,qty\nA,1\n4006381333931,5\n").await;
     let before = shop.levels().await;
-    for row in [
-        "4.00638E+12,5",
-        "4.00638E+12,",
-        "4006381333931,1,000",
-        "Total,6",
-    ] {
+    for row in ["4.00638E+12,5", "4.00638E+12,", "4006381333931,1,000"] {
         let flags = ["--skip-invalid", "--absent", "zero"];
         let said = shop
             .apply_with(format!("sku,qty\nA,1\n{row}\n"), &flags)
@@ -182,6 +177,9 @@ async fn an_import_zeroes_no_missing_record_while_a_row_is_unreadable() {
         said.has_error("refused: 1 record", "line 3 leaves open");
         assert_eq!(said.status, Some(1));
     }
+    let flags = ["--skip-invalid", "--absent=zero"];
+    let said = shop.stops_at("sku,qty\nA,1\nTotal,6\n", &flags).await;
+    said.has_error("invalid: line 3", "Add any missing rows");
     assert_eq!(shop.levels().await, before);
 }
 

@@ -160,3 +160,35 @@ async fn a_subtotal_without_a_sku_or_a_warehouse_is_invalid() {
         assert!(!said.errors.contains("need a number"), "{said:#?}");
     }
 }
+
+#[tokio::test]
+async fn skip_invalid_does_not_override_a_doubt_about_totals() {
+    let rest = "B,A1,6,0\nB,B2,12,0\nB,Summe,19,0";
+    for rows in [
+        format!("A,A1,6,0\nA,B2,12,0\nA,Summe,18,0\n{rest}"),
+        format!("A,A1,6,0\nA,B2,12,1\nA,Summe,18,1\n{rest}"),
+        format!("{rest}\nTotal,,18,0"),
+        format!("{rest}\n,Total,18,0"),
+    ] {
+        let file = format!("sku,source,qty,Damaged\n{rows}\n");
+        let shop = Shop::migrated().await;
+        for mode in ["--repeats=add", "--add=7"] {
+            let said = shop.stops_at(&file, &[mode, "--skip-invalid"]).await;
+            said.has_error("invalid: line", "--accept totals")
+                .is(1, "nothing is applied: the whole file is in doubt");
+        }
+    }
+}
+
+#[tokio::test]
+async fn skip_invalid_skips_subtotals_that_are_invalid_whatever_their_sum() {
+    for label in ["Subtotal,", ",Total"] {
+        let shop = Shop::sqlite();
+        let file = format!("sku,name,qty\nA,,6\nB,,12\n{label},18\nC,,1\n");
+        shop.apply_with(file, &["--skip-invalid"]).await;
+        assert_eq!(
+            shop.levels().await,
+            levels(&[("A", 6), ("B", 12), ("C", 1)])
+        );
+    }
+}

@@ -16,19 +16,29 @@ use crate::inventory::{Error, Inventory};
 /// The rows that set a stock without an expected one.
 #[derive(Debug, Default)]
 pub(super) struct RepeatedListCheck {
-    list: List,
+    all_rows: Option<ListDigest>,
+    /// Without the rows that would create a record, because a new item does not make the other
+    /// quantities current.
+    stored_rows: Option<ListDigest>,
     /// For a record that may be raised, its first line and by how much.
     raises: HashMap<StockKey, (u64, i128)>,
     /// Whether `--create-only` keeps a row from being applied.
     is_partial: bool,
 }
 
-#[derive(Debug, Default)]
-pub(super) struct List {
-    /// The digest of the records that the rows name. `None` if the list is not to be remembered.
-    records: Option<u64>,
+/// NOTE: the database stores both numbers, so the way they are computed must never change.
+#[derive(Debug, Clone, Copy, Default)]
+struct ListDigest {
+    /// The digest of the records that the rows name.
+    records: u64,
     /// The digest of these records with their quantities.
-    digest: u64,
+    quantities: u64,
+}
+
+#[derive(Debug)]
+pub(super) struct List {
+    /// `None` if the list is not to be remembered.
+    digest: Option<ListDigest>,
     /// Whether this is the last list for its records, and the user has not accepted that.
     is_repeated: bool,
 }
@@ -45,14 +55,15 @@ impl RepeatedListCheck {
         let sku = name.sku.as_ref().map_or("", Sku::as_str);
         let (variant, warehouse) = (name.variant_id.unwrap_or_default(), name.warehouse_id);
         let name = format!("{sku},{variant},{warehouse}");
-        add_to_digest(self.list.records.get_or_insert_default(), &name);
-        add_to_digest(
-            &mut self.list.digest,
-            &format!("{name},{units},{is_summed}"),
-        );
+        let own = ListDigest {
+            records: hash(&name),
+            quantities: hash(&format!("{name},{units},{is_summed}")),
+        };
+        self.all_rows.get_or_insert_default().add(own);
         let Some(record) = record else {
             return;
         };
+        self.stored_rows.get_or_insert_default().add(own);
         let (units, stock) = (i128::from(units), i128::from(record.levels.stock()));
         if options.create_only {
             self.is_partial |= units != stock;
@@ -69,40 +80,47 @@ impl RepeatedListCheck {
         inventory: &Inventory,
         to: &mut Objections,
     ) -> Result<List, Error> {
-        let mut list = self.list;
-        if self.is_partial {
-            list.records = None;
-        }
-        if let Some(records) = list.records
-            && !to.is_accepted(Doubt::Again)
-        {
+        let digest = self.all_rows.filter(|_| !self.is_partial);
+        let mut is_repeated = false;
+        if !to.is_accepted(Doubt::Again) {
             let store = inventory.instance().store();
-            list.is_repeated = store.last_list(records).await? == Some(list.digest);
+            for rows in digest.into_iter().chain(self.stored_rows) {
+                is_repeated |= store.last_list(rows.records).await? == Some(rows.quantities);
+            }
         }
         for (line, surplus) in self.raises.into_values() {
-            if surplus > 0 && list.is_repeated {
+            if surplus > 0 && is_repeated {
                 to.raise(line, Objection::RepeatedList);
             }
         }
-        Ok(list)
+        Ok(List {
+            digest,
+            is_repeated,
+        })
     }
 }
 
-/// A digest is the sum of the rows' hashes, so that the order of the rows does not matter.
-fn add_to_digest(digest: &mut u64, row: &str) {
-    let bytes = Sha256::digest(row).into_iter();
-    let hash = bytes
-        .take(6)
-        .fold(0, |hash, byte| hash << 8 | u64::from(byte));
-    *digest = (*digest + hash) % MAX_INTEGER;
+impl ListDigest {
+    /// A digest is the sum of the rows' hashes, so that the order of the rows does not matter.
+    fn add(&mut self, row: Self) {
+        self.records = (self.records + row.records) % MAX_INTEGER;
+        self.quantities = (self.quantities + row.quantities) % MAX_INTEGER;
+    }
+}
+
+fn hash(text: &str) -> u64 {
+    let bytes = Sha256::digest(text).into_iter().take(6);
+    bytes.fold(0, |hash, byte| hash << 8 | u64::from(byte))
 }
 
 impl List {
     /// Remembers this as the last list for its records.
     pub(super) async fn note_as_applied(&self, inventory: &Inventory) -> Result<(), Error> {
-        if let Some(records) = self.records {
+        if let Some(digest) = self.digest {
             let store = inventory.instance().store();
-            store.note_last_list(records, self.digest).await?;
+            store
+                .note_last_list(digest.records, digest.quantities)
+                .await?;
         }
         Ok(())
     }

@@ -206,11 +206,10 @@ impl Objection {
             Self::NotCounted => "the row has no quantity, so --absent zero would leave the \
                 record's units on sale; enter its quantity, or delete the row if it is sold out"
                 .into(),
-            Self::RepeatedList => {
-                "this list is the same as the last one for these records, so the \
-                row may bring back units that have left since; import a current list"
-                    .into()
-            }
+            Self::RepeatedList => "apart from any new items, this list is the same as the last one \
+                for these records, so the row may bring back units that have left since; import a \
+                current list"
+                .into(),
             Self::BookedElsewhere => "this delivery has already booked the item in a warehouse \
                 that the file does not name. If that was the wrong one, take the units back with a \
                 `remove` operation, and book them under a new id"

@@ -189,6 +189,33 @@ async fn a_repeated_list_does_not_restore_shipped_units() {
 }
 
 #[tokio::test]
+async fn a_new_item_does_not_make_a_repeated_list_current() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,qty\nPOSTER,1\n").await.is_clean();
+    shop.ship("1", &[("POSTER", 1)]).await;
+    let file = "sku,qty\nPOSTER,1\nMUG,5\n";
+    let said = shop.stops_at(file, &["--skip-invalid"]).await;
+    said.has_error("invalid: line 2", "--accept again");
+    shop.apply("sku,qty\nPOSTER,0\nMUG,5\n").await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("POSTER", 0), ("MUG", 5)]));
+}
+
+#[tokio::test]
+async fn a_list_is_doubted_as_repeated_by_the_digest_that_version_0_2_0_has_stored() {
+    let backend = Backend::sqlite().await;
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    shop.apply("sku,expected,counted\nPOSTER,0,\nCAP,2,\n")
+        .await;
+    let digest = "INSERT INTO stock_facts VALUES ('list:392384996724050', 217394485086296)";
+    backend.run_sql(digest).await;
+    for new_row in ["", "MUG,5\n"] {
+        let file = format!("sku,qty\nPOSTER,1\nCAP,2\n{new_row}");
+        let said = shop.stops_at(&file, &[]).await;
+        said.has_error("invalid: line 2", "--accept again");
+    }
+}
+
+#[tokio::test]
 async fn a_list_is_not_doubted_as_repeated_if_its_last_import_read_it_differently() {
     for (first, second) in [
         (

@@ -11,7 +11,7 @@ use crate::files::error::{RowProblem, Topic};
 use crate::files::quoting::quoted;
 use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::options::{Doubt, Options};
-use crate::files::read::rows::{Row, RowEntry};
+use crate::files::read::rows::{Cell, Row, RowEntry};
 use crate::files::read::sku_cell::SKU_LIST_ERROR;
 
 const REPEATED_SKU_ADVICE: &str = "If these are different items, give each a SKU of its own. If \
@@ -149,13 +149,9 @@ impl Objection {
             .map_or(cause.clone(), |doubt| with_flag(&cause, doubt));
         let row = entry.valid_row().map(|resolved| &resolved.row);
         let mut problem = match (self, row) {
-            (
-                Self::HeldBack,
-                Some(Row {
-                    held_back: Some(cell),
-                    ..
-                }),
-            ) => columns.cell_problem(entry.line, Some(cell.position), &cell.text, cause),
+            (_, Some(row)) if let Some(cell) = self.shown_cell(row) => {
+                columns.cell_problem(entry.line, Some(cell.position), &cell.text, cause)
+            }
             (Self::Contradiction { role, .. }, Some(row)) => {
                 row.problem_in_column(columns, *role, cause)
             }
@@ -174,15 +170,24 @@ impl Objection {
         Some(problem)
     }
 
+    /// The cell that gives rise to the objection, if it is none of those that are imported.
+    fn shown_cell<'a>(&self, row: &'a Row) -> Option<&'a Cell> {
+        match self {
+            Self::HeldBack => Some(&row.held_back.as_ref()?.cell),
+            _ => None,
+        }
+    }
+
     fn cause(&self, columns: &Columns) -> String {
         match self {
-            Self::HeldBack if columns.is_surely_export() => {
+            Self::HeldBack if columns.lists_own_orders() => {
                 "these units from open orders would go on sale again. Ship or cancel the orders \
                  first, or restore a backup instead"
                     .into()
             }
             Self::HeldBack => format!(
-                "these units cannot be sold, but the quantity may include them. {}",
+                "the cell shows that some units cannot be sold, but the quantity may include \
+                 them. {}",
                 columns.advice_for_available_units()
             ),
             Self::OrdersLeftOut => "the column has only available units, but becomes the whole \

@@ -17,7 +17,7 @@ use super::number::{
 };
 use super::options::{Doubt, Negative};
 use super::reader::Surroundings;
-use super::rows::{QuantityCell, RecordName, Row, RowEntry, SignedUnits};
+use super::rows::{Cell, QuantityCell, RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
 use super::source::{ENCODING_ADVICE, is_illegible};
 use super::table::{QuoteIssue, TextRow};
@@ -373,6 +373,11 @@ impl<'a> RowCells<'a> {
     fn text(&self, position: Option<usize>) -> &str {
         let cell = position.and_then(|position| self.cells.get(position));
         cell.copied().unwrap_or_default()
+    }
+
+    fn cell(&self, position: usize) -> Cell {
+        let text = self.text(Some(position)).to_owned();
+        Cell { position, text }
     }
 
     /// Makes a message about a cell. If the cell is garbled, that is the cause.

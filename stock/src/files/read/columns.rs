@@ -10,7 +10,7 @@ pub(super) use self::headers::HeldBack;
 use self::headers::{
     AVAILABLE_HEADERS, COUNTED_UNITS_HEADERS, EXPECTED_STOCK_HEADERS, EXPORT_HEADERS,
     EXPORT_ONLY_HEADERS, FALLBACK_SKU_HEADERS, FALLBACK_STOCK_LEVEL_HEADERS, SKU_HEADERS,
-    STOCK_LEVEL_HEADERS, VALUE_LIKE_HEADERS, WAREHOUSE_HEADERS, held_back_kind,
+    STOCK_LEVEL_HEADERS, VALUE_LIKE_HEADERS, WAREHOUSE_HEADERS, has_counted_units, held_back_kind,
     is_added_mid_file_by_woocommerce, simplify_header,
 };
 use self::roles::AVAILABLE_COLUMN_NAME;
@@ -60,6 +60,8 @@ pub(crate) struct Columns {
     is_named_available: bool,
     /// The columns with units that are not for sale, and that the quantity may include.
     pub(super) held_back: Vec<(usize, HeldBack)>,
+    /// The column of available units, if the quantity may include others.
+    pub(super) available: Option<usize>,
     /// Magento's `status` or `is_in_stock`, where 0 means that none of the row's units is for
     /// sale.
     pub(super) sale_status: Option<usize>,
@@ -84,6 +86,7 @@ impl Columns {
             positions: Default::default(),
             is_named_available: false,
             held_back: Vec::new(),
+            available: None,
             sale_status: None,
             tracker: None,
             unread_locations: Vec::new(),
@@ -99,6 +102,7 @@ impl Columns {
         }
         if !columns.quantity_is_available_units() {
             columns.held_back = columns.find_held_back_columns();
+            columns.available = columns.find_available_column();
         }
         if mode != ImportMode::Delivery {
             columns.sale_status = columns.find_sale_status_column();
@@ -245,6 +249,14 @@ impl Columns {
         self.is_named_available = named.iter().any(|named| {
             named.is_available && self.quantity_is_one_of(&[&simplify_header(&named.header)])
         });
+        let is_chosen = quantities().next().is_some();
+        if !is_chosen && !self.has_any_header(COUNTED_UNITS_HEADERS) {
+            for (header, simplified) in self.headers.iter().zip(&mut self.simplified) {
+                if has_counted_units(header) {
+                    *simplified = "counted".into();
+                }
+            }
+        }
         for role in ColumnRole::ALL {
             let is_read = self.mode != ImportMode::Delivery || role != ColumnRole::Expected;
             if is_read && named.iter().all(|named| named.role != role) {
@@ -264,7 +276,6 @@ impl Columns {
             let advice = self.with_missing_header_advice(ColumnRole::Quantity, &flags);
             return Err(format!("no column has quantities: {advice}"));
         }
-        let is_chosen = named.iter().any(|named| named.role == ColumnRole::Quantity);
         let Some(position) = self.find_renamed_counted_column().filter(|_| !is_chosen) else {
             return Ok(());
         };

@@ -139,7 +139,7 @@ impl StockFile {
                 let (line, cause) = (row.line, format!("{} {PLUS_SIGN_ERROR}", quoted(quantity)));
                 return Err(FileError::Column { line, cause });
             }
-            for position in columns.positions_in_use() {
+            for position in columns.positions_in_use().chain(columns.available) {
                 if let Some(proven) = cells
                     .get(position)
                     .and_then(|cell| infer_decimal_mark(cell))

@@ -92,11 +92,17 @@ pub(crate) struct Row {
     pub(crate) marks: Vec<Mark>,
 }
 
-/// A cell with units that are not for sale.
+/// A cell that a message may show.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct HeldBackUnits {
+pub(crate) struct Cell {
     pub(crate) position: usize,
     pub(crate) text: String,
+}
+
+/// Units that are not for sale.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct HeldBackUnits {
+    pub(crate) cell: Cell,
     /// How many units the row holds back, if all are in open orders. `u64::MAX` if a number cannot
     /// be read.
     pub(crate) ordered: Option<u64>,

@@ -19,13 +19,23 @@ impl RowCells<'_> {
             .filter(|(at, _)| is_nonzero_or_yes(&digits(*at)))
             .chain(status);
         let other = filled.clone().find(|(_, kind)| *kind != HeldBack::Ordered);
-        let (position, _) = other.or_else(|| filled.clone().next())?;
+        let unavailable = self.unavailable_units();
+        let first = other.or_else(|| filled.clone().next());
+        let position = first.map(|(at, _)| at);
+        let position = position.or(unavailable.and(self.columns.available))?;
         let units = filled.map(|(at, _)| self.parse_number_at(Some(at)).unwrap_or(u64::MAX));
+        let units = units.fold(0, u64::saturating_add);
         Some(HeldBackUnits {
-            position,
-            text: self.text(Some(position)).to_owned(),
-            ordered: other.is_none().then(|| units.fold(0, u64::saturating_add)),
+            cell: self.cell(position),
+            ordered: other.is_none().then(|| units.max(unavailable.unwrap_or(0))),
         })
+    }
+
+    /// By how many units the other system's stock exceeds its available units, if it does.
+    fn unavailable_units(&self) -> Option<u64> {
+        let available = self.signed_number_at(self.columns.available)?;
+        let stock = self.signed_number_at(self.columns.stock_of_other_system())?;
+        (stock > available).then(|| stock.abs_diff(available))
     }
 
     /// Whether the row's status says that none of its units is for sale.

@@ -122,14 +122,17 @@ const DELIVERED_UNIT_WORDS: &[(&[&str], &str)] = &[
 
 const QUANTITY_WORDS: &[&str] = &["qty", "quantity", "units"];
 
-/// Words that show that a header does not count delivered units, as in `Date received` or `Cartons
-/// shipped`.
-const NON_DELIVERED_UNIT_WORDS: &str = "date time id status warehouse cost price value amount weight per \
+/// Words that show that a header has no delivered or counted units, as in `Date received` or
+/// `Cartons shipped`.
+const NON_UNIT_WORDS: &str = "date time id status warehouse cost price value amount weight per \
     to not previously already short damaged shipping box boxes carton cartons case cases pack \
     packs pallet pallets parcel parcels";
 
-/// Like [`NON_DELIVERED_UNIT_WORDS`], but only at the end of a header, as in `Received on`.
-const NON_DELIVERED_UNIT_LAST_WORDS: &str = "at on by from via";
+/// Like [`NON_UNIT_WORDS`], but only at the end of a header, as in `Received on`.
+const NON_UNIT_LAST_WORDS: &str = "at on by from via";
+
+/// Further words that show that a header has no current count, as in `Last counted`.
+const NON_COUNT_WORDS: &str = "is un last previous times when who difference diff variance";
 
 /// Loyverse and Square name their quantity columns with one of these prefixes, followed by the
 /// store's name.
@@ -161,10 +164,7 @@ pub(super) fn may_have_units(header: &str) -> bool {
 pub(super) fn delivered_units_rank(header: &str) -> Option<usize> {
     // `Received to date` is a number of units.
     let text = spaced_words(header).replace(" to date ", " ");
-    let ends_with = |word| text.ends_with(&format!(" {word} "));
-    if has_any_word(&text, NON_DELIVERED_UNIT_WORDS)
-        || NON_DELIVERED_UNIT_LAST_WORDS.split(' ').any(ends_with)
-    {
+    if has_other_subject(&text) {
         return None;
     }
     let has_units = QUANTITY_WORDS.iter().any(|word| text.contains(word));
@@ -173,6 +173,20 @@ pub(super) fn delivered_units_rank(header: &str) -> Option<usize> {
         let is_negated = text.contains(&format!(" un{stem}"));
         (is_named || has_units && text.contains(&format!(" {stem}"))) && !is_negated
     })
+}
+
+/// Whether a header means `counted`, as `Counted Qty` does, but neither `Counted by` nor
+/// `Counted?`.
+pub(super) fn has_counted_units(header: &str) -> bool {
+    let text = spaced_words(header);
+    let is_other = has_other_subject(&text) || has_any_word(&text, NON_COUNT_WORDS);
+    has_any_word(&text, "counted") && !is_other && !header.contains('?')
+}
+
+/// Whether `text`, as returned by [`spaced_words`], names something other than single units.
+fn has_other_subject(text: &str) -> bool {
+    let ends_with = |word| text.ends_with(&format!(" {word} "));
+    has_any_word(text, NON_UNIT_WORDS) || NON_UNIT_LAST_WORDS.split(' ').any(ends_with)
 }
 
 /// Whether a column may give each row's location. The whole header must match, because `Store 12`

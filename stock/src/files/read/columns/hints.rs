@@ -71,6 +71,20 @@ impl Columns {
         self.has_any_header(EXPORT_ONLY_HEADERS)
     }
 
+    /// Whether the file is an export that still shows all units of its shop's orders.
+    pub(crate) fn lists_own_orders(&self) -> bool {
+        self.has_any_header(&["lockedstock"])
+    }
+
+    /// In a delivery, the available units are not those that have arrived.
+    pub(super) fn find_available_column(&self) -> Option<usize> {
+        let first = self
+            .unassigned_with_header(AVAILABLE_HEADERS)
+            .first()
+            .copied();
+        first.filter(|_| self.mode != ImportMode::Delivery && !self.lists_own_orders())
+    }
+
     /// Returns the columns that could identify an item, each with the role that it would get. Ids
     /// come first. Returns nothing for a delivery, whose `ID` column holds the supplier's id or a
     /// line number.
@@ -251,7 +265,11 @@ impl Columns {
     }
 
     fn unread_positions(&self) -> impl Iterator<Item = usize> {
-        let checked = [self.sale_status, self.tracker.map(|(at, _)| at)];
+        let checked = [
+            self.available,
+            self.sale_status,
+            self.tracker.map(|(at, _)| at),
+        ];
         let is_read = move |at: usize| {
             let is_held_back = self.held_back.iter().any(|held| held.0 == at);
             self.positions.contains(&Some(at)) || checked.contains(&Some(at)) || is_held_back

@@ -55,6 +55,39 @@ async fn available_units_are_not_doubted_if_they_do_not_replace_the_stock() {
 }
 
 #[tokio::test]
+async fn fewer_available_units_than_the_quantity_are_doubted_unless_orders_here_hold_the_rest() {
+    let shop = shop_with_order().await;
+    for (header, row, shown) in [
+        ("On hand,Quarantine,Available", "CAP,10,4,6", "6"),
+        ("On hand,Quarantine,Available", "NEW,10,12,-2", "-2"),
+        ("On hand,Quarantine,Available", "MUG,12,1,7", "7"),
+        ("Stock,Quarantine,Available stock", "CAP,10,4,6", "6"),
+        ("Stock,Counted,Sellable", "CAP,5,4,4", "4"),
+    ] {
+        let said = shop.stops_at(&format!("sku,{header}\n{row}\n"), &[]).await;
+        let column = header.rsplit(',').next().unwrap();
+        let start = format!("invalid: line 2, column `{column}`, value `{shown}`");
+        said.has_error(&start, &format!("quantity={column}"));
+    }
+    let file = "sku,On hand,Quarantine,Available\nCAP,10,4,6\n";
+    shop.apply_with(file, &["--column=quantity=Available"])
+        .await
+        .is_clean();
+    for (file, flags) in [
+        (
+            "sku,On hand,Available\nMUG,12,8\nPEN,3,3\nINK,2,yes\n",
+            &[][..],
+        ),
+        ("sku,Stock,Available,Counted\nPEN,3,3,4\n", &[]),
+        ("sku,qty,Available\nINK,5,1\n", &["--add=7"]),
+    ] {
+        shop.apply_with(file, flags).await.is_clean();
+    }
+    let right = [("MUG", 12), ("CAP", 6), ("PEN", 4), ("INK", 7)];
+    assert_eq!(shop.levels().await, levels(&right));
+}
+
+#[tokio::test]
 async fn only_a_count_in_an_export_may_list_orders_that_have_ended() {
     let shop = shop_with_order().await;
     let export = shop.export().await;

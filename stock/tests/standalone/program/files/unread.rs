@@ -245,3 +245,34 @@ async fn a_delivery_is_rejected_if_its_quantity_is_guessed_from_the_header_of_a_
         shop.import(&file, &[]).await.is_clean();
     }
 }
+
+#[tokio::test]
+async fn a_header_with_the_word_counted_has_the_quantity_unless_it_names_something_else() {
+    for (header, cells, flags, right) in [
+        ("Counted Qty", "7", &[][..], 7),
+        ("QuantityCounted", "7", &[], 7),
+        (
+            "Counted (pcs),Counted by,Date counted",
+            "7,3,20270105",
+            &[],
+            7,
+        ),
+        ("counted,Counted upstairs", "7,2", &[], 7),
+        (
+            "Counted 1,Counted 2",
+            "6,7",
+            &["--column=quantity=Counted 2"],
+            7,
+        ),
+        ("Counted Qty", "7", &["--column=quantity=qty"], 9),
+        ("Last counted,Counted value,Counted?", "8,70,1", &[], 9),
+    ] {
+        let shop = Shop::sqlite();
+        let file = format!("sku,qty,{header}\nVASE,9,{cells}\n");
+        shop.apply_with(file, flags).await.is_clean();
+        assert_eq!(shop.levels().await, levels(&[("VASE", right)]), "{header}");
+    }
+    let file = "sku,qty,Counted 1,Counted 2\nVASE,9,6,7\n";
+    let said = Shop::sqlite().import(file, &[]).await;
+    said.has_error("stock: ", "both `Counted 1` and `Counted 2`");
+}

@@ -68,6 +68,8 @@ pub(crate) struct Columns {
     /// The column that says whether the other system tracks an item's stock, and the value that
     /// means "no".
     pub(super) tracker: Option<(usize, &'static str)>,
+    /// The positions of eBay's `Item number` and `Variation details`.
+    pub(super) variations: Option<(usize, usize)>,
     /// Unread columns that may list warehouses. Empty if a warehouse column is read, or if the
     /// user passed `--column warehouse=`.
     pub(super) unread_locations: Vec<usize>,
@@ -89,6 +91,7 @@ impl Columns {
             available: None,
             sale_status: None,
             tracker: None,
+            variations: None,
             unread_locations: Vec::new(),
         };
         if let Err(cause) = columns.assign_roles(named) {
@@ -107,6 +110,8 @@ impl Columns {
         if mode != ImportMode::Delivery {
             columns.sale_status = columns.find_sale_status_column();
             columns.tracker = columns.find_stock_tracking_column();
+            let item = columns.first_unassigned(&["itemnumber"]);
+            columns.variations = item.zip(columns.first_unassigned(&["variationdetails"]));
         }
         Ok(columns)
     }
@@ -292,7 +297,7 @@ impl Columns {
     /// Finds an unknown header in the position where an export has `counted`. Falling back to the
     /// exported `stock` as the quantity would bring back units that were shipped since the export.
     fn find_renamed_counted_column(&self) -> Option<usize> {
-        let position = 1 + self.unassigned_with_header(&["reservedstock"]).first()?;
+        let position = 1 + self.first_unassigned(&["reservedstock"])?;
         let is_unknown = !self.positions.contains(&Some(position))
             && held_back_kind(self.headers.get(position)?).is_none();
         let is_export = self.has_any_header(&["stock"]) && self.has_any_header(&["availablestock"]);
@@ -350,6 +355,10 @@ impl Columns {
             .filter(|position| headers.contains(&self.simplified[*position].as_str()))
             .filter(|position| !self.positions.contains(&Some(*position)))
             .collect()
+    }
+
+    fn first_unassigned(&self, headers: &[&str]) -> Option<usize> {
+        self.unassigned_with_header(headers).first().copied()
     }
 
     fn find_only_column_for_role(

@@ -22,8 +22,15 @@ pub(crate) const MAX_SPREADSHEET_DIGITS: usize = 15;
 /// What Shopify writes for a location that does not carry an item.
 pub(super) const NOT_STOCKED: &str = "not stocked";
 
-/// What Shopify, WooCommerce and Wix write where a row has no stock of its own.
-pub(super) const NO_QUANTITY_WORDS: [&str; 5] = ["", NOT_STOCKED, "parent", "instock", "in stock"];
+/// What Shopify, WooCommerce, Wix and Squarespace write where a row has no stock of its own.
+pub(super) const NO_QUANTITY_WORDS: [&str; 6] = [
+    "",
+    NOT_STOCKED,
+    "parent",
+    "instock",
+    "in stock",
+    "unlimited",
+];
 
 /// What Wix writes for 0.
 pub(super) const SOLD_OUT_WORDS: [&str; 2] = ["outofstock", "out of stock"];

@@ -48,6 +48,9 @@ impl RowCells<'_> {
     /// the item.
     pub(super) fn is_untracked(&self, position: Option<usize>) -> bool {
         let is_its_column = position == self.columns.stock_of_other_system();
+        if is_its_column && self.is_listing_of_variations() {
+            return true;
+        }
         let Some((tracker, no)) = self.columns.tracker.filter(|_| is_its_column) else {
             return false;
         };
@@ -60,5 +63,18 @@ impl RowCells<'_> {
         // The other systems write 0, so any other number is the user's.
         is_counted_elsewhere
             || (own.eq_ignore_ascii_case(no) && self.parse_number_at(position) == Ok(0))
+    }
+
+    /// Whether this is the row in which eBay sums up the variations below it. Its details list them
+    /// all, as in `Colour=Red;Blue`, or repeat those of the only one.
+    fn is_listing_of_variations(&self) -> bool {
+        let Some((item, details)) = self.columns.variations else {
+            return false;
+        };
+        let own = [item, details].map(|at| self.row.cell(at));
+        let below = self.around.below.as_ref();
+        let is_repeated = below.is_some_and(|row| own == [row.cell(item), row.cell(details)]);
+        let details = self.row.cell(details);
+        details.contains('=') && (details.contains(';') || is_repeated)
     }
 }

@@ -55,9 +55,9 @@ impl Columns {
             quoted(header),
             flag.unwrap_or_else(|| format!("--column {AVAILABLE_COLUMN_NAME}=HEADER"))
         );
-        let advice = match self.unassigned_with_header(AVAILABLE_HEADERS).first() {
+        let advice = match self.first_unassigned(AVAILABLE_HEADERS) {
             _ if self.mode == ImportMode::Delivery => return subtract,
-            Some(&position) => {
+            Some(position) => {
                 let flag = self.flag_or_placeholder(ColumnRole::Quantity, position);
                 format!("Read only the available units with {flag}")
             }
@@ -78,10 +78,7 @@ impl Columns {
 
     /// In a delivery, the available units are not those that have arrived.
     pub(super) fn find_available_column(&self) -> Option<usize> {
-        let first = self
-            .unassigned_with_header(AVAILABLE_HEADERS)
-            .first()
-            .copied();
+        let first = self.first_unassigned(AVAILABLE_HEADERS);
         first.filter(|_| self.mode != ImportMode::Delivery && !self.lists_own_orders())
     }
 
@@ -205,11 +202,11 @@ impl Columns {
         } else {
             "isinstock"
         };
-        self.unassigned_with_header(&[header]).first().copied()
+        self.first_unassigned(&[header])
     }
 
     pub(super) fn find_stock_tracking_column(&self) -> Option<(usize, &'static str)> {
-        let find = |&(header, no)| Some((*self.unassigned_with_header(&[header]).first()?, no));
+        let find = |&(header, no)| Some((self.first_unassigned(&[header])?, no));
         STOCK_TRACKING_HEADERS.iter().find_map(find)
     }
 

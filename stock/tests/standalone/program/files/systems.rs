@@ -106,6 +106,36 @@ async fn an_import_keeps_the_stock_for_instock_and_zeroes_it_for_outofstock() {
 }
 
 #[tokio::test]
+async fn an_import_keeps_the_stock_for_unlimited() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,stock\nA,4\nB,4\n").await;
+    shop.apply("SKU,Stock\nA,Unlimited\nB,2\n").await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("A", 4), ("B", 2)]));
+}
+
+#[tokio::test]
+async fn the_row_of_an_ebay_listing_with_variations_has_no_quantity() {
+    let file = "Item number,Variation details,Custom label (SKU),Available quantity\n\
+        1,Colour=Red;Blue,HAT,7\n1,Colour=Red,HAT-RED,3\n1,Colour=Blue,HAT-BLUE,4\n\
+        2,Colour=Blue|Size=S;M,,5\n2,Colour=Blue|Size=S,TEE-S,5\n2,Colour=Blue|Size=M,TEE-M,0\n\
+        3,Size=L,CAP,2\n3,Size=L,CAP-L,2\n\
+        4,Size=L,BAG-L,6\n\
+        5,,PEN,1\n";
+    let shop = Shop::sqlite();
+    shop.apply_with(file, &flags_of("eBay")).await.is_clean();
+    let right = [
+        ("HAT-RED", 3),
+        ("HAT-BLUE", 4),
+        ("TEE-S", 5),
+        ("TEE-M", 0),
+        ("CAP-L", 2),
+        ("BAG-L", 6),
+        ("PEN", 1),
+    ];
+    assert_eq!(shop.levels().await, levels(&right));
+}
+
+#[tokio::test]
 async fn a_magento_row_whose_status_keeps_it_off_sale_has_no_units() {
     let file = |location, row| format!("{location},sku,status,quantity\nMain Street,B,{row}\n");
     let (shop, flags) = (Shop::sqlite(), flags_of("Magento"));

@@ -10,6 +10,7 @@ use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
 use crate::files::read::file::StockFile;
 use crate::files::read::rows::RowEntry;
+use crate::files::read::totals::Label;
 
 /// How a row refers to a variant. SKUs are tracked as well as ids, because a new SKU may only get
 /// its variant during the import.
@@ -28,6 +29,8 @@ pub(super) struct InvalidRows {
     lines: HashMap<u64, u64>,
     /// The last line that names an item, if it is valid.
     above: Option<u64>,
+    /// The lines of valid rows, each with a line below it that may continue it.
+    continued: Vec<(u64, u64)>,
 }
 
 impl InvalidRows {
@@ -43,21 +46,23 @@ impl InvalidRows {
 
     /// If rows are added up, a row without a SKU may have more units for the row above it, because
     /// reports often print a SKU only once.
-    pub(super) fn check_row_above(
-        &mut self,
-        entry: &RowEntry<ResolvedRow>,
-        file: &StockFile,
-        to: &mut Objections,
-    ) {
-        let line = entry.line;
+    pub(super) fn note_row(&mut self, entry: &RowEntry<ResolvedRow>, file: &StockFile) {
         if !entry.lacks_sku_and_id {
-            self.above = entry.valid_row().map(|_| line);
+            self.above = entry.valid_row().map(|_| entry.line);
         } else if let Some(above) = self.above
             && entry.content.is_err()
-            && entry.label.is_none()
+            && entry.label != Some(Label::Alone)
             && file.options.sums_repeated_rows()
         {
-            to.raise(above, Objection::Incomplete { line });
+            self.continued.push((above, entry.line));
+        }
+    }
+
+    pub(super) fn check_continued_rows(&self, closing_total: Option<u64>, to: &mut Objections) {
+        for &(above, line) in &self.continued {
+            if Some(line) != closing_total {
+                to.raise(above, Objection::Incomplete { line });
+            }
         }
     }
 

@@ -241,8 +241,7 @@ impl RepeatFinder {
         for rows in self.products_of_variants.groups() {
             repeats.share_product(rows, file, to);
         }
-        // Two warehouses often have the same number of units, so a sum needs two other rows.
-        for rows in self.variants.groups().filter(|rows| rows.len() > 2) {
+        for rows in self.variants.groups() {
             check_parts(rows, to);
         }
         for rows in self.records.groups() {

@@ -66,7 +66,7 @@ impl RowChecks {
         for (column, number) in self.totals.iter_mut().zip(entry.numbers) {
             column.add(entry, number, to);
         }
-        self.invalid.check_row_above(entry, file, to);
+        self.invalid.note_row(entry, file);
         if let Some(resolved) = entry.valid_row() {
             self.held_back.add(resolved, file, to);
             self.new_skus.add(resolved, to);
@@ -121,6 +121,9 @@ impl FirstPassFindings {
             stored_warehouses = store.first_warehouses(MAX_LISTED_WAREHOUSES).await?;
         }
         let closing_total = TotalsCheck::closing_total(&checks.totals, &mut objections);
+        checks
+            .invalid
+            .check_continued_rows(closing_total, &mut objections);
         if let Some(line) = seen.cut_off.filter(|line| Some(*line) != closing_total) {
             let cause = format!(
                 "the file may be cut off, because its last row, in line {line}, lacks cells; \

@@ -49,14 +49,16 @@ pub(super) fn check_parts(rows: &[LineClaim<Part>], to: &mut Objections) {
     }
     // Wherever they stand, the rows of one level of a pivot table have the same marks, and repeat
     // the sum of the others once. Each of them needs a row of its own to sum up.
-    for (together, marked) in by_mark.into_values() {
+    for (mark, (together, marked)) in by_mark {
         let rest = all.units - together.units;
         let Some(0) = together.units.checked_rem(rest) else {
             continue;
         };
         let levels = usize::try_from(together.units / rest).unwrap_or(0);
         let kinds: HashSet<_> = marked.iter().map(|row| &row.detail.marks).collect();
-        if levels <= kinds.len() && together.rows <= levels * (all.rows - together.rows) {
+        // Two places often have as many units, so an empty cell needs a sum of several rows.
+        let needed_rows = together.rows + usize::from(matches!(mark, Mark::Empty(_)));
+        if levels <= kinds.len() && needed_rows <= levels * (all.rows - together.rows) {
             for row in marked {
                 to.raise(row.line, Objection::Subtotal);
             }
@@ -79,8 +81,15 @@ pub(super) struct TotalsCheck {
     heading: Option<(u64, Sku, i64)>,
     /// The line and number of the first row if it has a label, and so may be the total.
     first: Option<(u64, i64)>,
-    /// The line of the last row with a number if it has only a label, and whether it has the sum.
-    last: Option<(u64, bool)>,
+    /// The last row with a number, if it names no item.
+    last: Option<LastRow>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct LastRow {
+    line: u64,
+    has_word: bool,
+    has_sum: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -109,8 +118,13 @@ impl TotalsCheck {
         let Some(number) = number else {
             return;
         };
-        let has_sum = self.all.rows > 0 && self.all.units == number.into();
-        self.last = (label == Some(Label::Alone)).then_some((entry.line, has_sum));
+        let has_word = label == Some(Label::Alone);
+        let is_bare = label == Some(Label::Missing) && self.all.rows > 1;
+        self.last = (has_word || is_bare).then_some(LastRow {
+            line: entry.line,
+            has_word,
+            has_sum: self.all.rows > 0 && self.all.units == number.into(),
+        });
         let sku = entry.name.as_ref().and_then(|name| name.sku.as_ref());
         let is_sum = self.all.rows > 1 && (self.all.is(number) || self.group.is(number));
         if label.is_some() && (is_sum || self.sums_item(sku, number)) {
@@ -150,13 +164,13 @@ impl TotalsCheck {
             }
         }
         let lasts = columns.iter().filter_map(|column| column.last);
-        let (line, has_sum) = lasts.min_by_key(|(_, has_sum)| *has_sum)?;
-        if has_sum {
-            to.to_rows.remove(&line);
-        } else {
-            to.raise(line, Objection::WrongTotal);
+        let last = lasts.min_by_key(|last| last.has_sum)?;
+        if last.has_sum {
+            to.to_rows.remove(&last.line);
+        } else if last.has_word {
+            to.raise(last.line, Objection::WrongTotal);
         }
-        has_sum.then_some(line)
+        last.has_sum.then_some(last.line)
     }
 
     /// Whether a label such as `MUG Total` has the SKU and the sum of the current item.

@@ -159,8 +159,8 @@ impl<'a> RowCells<'a> {
             )
         } else if self.is_short() && !self.file.options.accept.contains(&Doubt::ShortRows) {
             SHORT_ROW_ERROR.to_owned()
-        } else if beyond.any(|cell| !cell.is_empty()) {
-            format!("a value is in a column without a header; {quotes}")
+        } else if found > self.file.min_width && beyond.any(|cell| !cell.is_empty()) {
+            format!("a value is in a column without a header; give it one. Otherwise, {quotes}")
         } else {
             return Ok(());
         };

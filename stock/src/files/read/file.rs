@@ -30,6 +30,8 @@ pub(crate) struct StockFile {
     pub(crate) rows: usize,
     /// The line in which the last row starts.
     pub(crate) last_line: u64,
+    /// The fewest cells in a row that fits the header.
+    pub(super) min_width: usize,
     /// What to do about a row without a SKU.
     pub(super) naming_advice: String,
 }
@@ -59,6 +61,7 @@ impl StockFile {
             options: options.clone(),
             decimals: HashMap::new(),
             rows: 0,
+            min_width: usize::MAX,
             naming_advice: String::new(),
         };
         file.prescan_rows()?;
@@ -128,6 +131,7 @@ impl StockFile {
             if !columns.accepts_cell_count(cells.len()) {
                 continue;
             }
+            self.min_width = self.min_width.min(cells.len());
             names.inspect_row(&cells);
             arrivals.inspect_row(&cells);
             if let Some(cause) = locations.inspect_row(&cells) {

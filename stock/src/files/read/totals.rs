@@ -24,13 +24,15 @@ const WORDS_FOR_TOTALS: [&str; 30] = [
     "сумма", "合計", "小計", "合计", "小计", "总计",
 ];
 
-/// How a row has a word for totals in place of an item's name.
+/// What a row that may be a total has in place of an item's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Label {
-    /// The row names nothing else, as with `Total:`.
+    /// A word for totals and nothing else, as in `Total:`.
     Alone,
-    /// The word is a part of the SKU, as in `MUG Total`.
+    /// A SKU that contains such a word, as in `MUG Total`.
     InSku,
+    /// Nothing, because the row has only numbers.
+    Missing,
 }
 
 impl Label {

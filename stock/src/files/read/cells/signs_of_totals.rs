@@ -2,6 +2,7 @@
 
 use super::RowCells;
 use crate::files::read::columns::ColumnRole;
+use crate::files::read::number::is_number;
 use crate::files::read::totals::{Label, Mark, is_reserved_label};
 
 impl RowCells<'_> {
@@ -11,6 +12,7 @@ impl RowCells<'_> {
         let [sku, id] =
             [ColumnRole::Sku, ColumnRole::VariantId].map(|role| self.text(self.position(role)));
         match (sku, id) {
+            ("", "") if self.has_only_sums() => Some(Label::Missing),
             ("", "") => {
                 let mut labels = self.cells.iter().filter_map(|cell| Label::of_sku(cell));
                 labels.find(|label| *label == Label::Alone)
@@ -18,6 +20,15 @@ impl RowCells<'_> {
             (label, "") | ("", label) => Label::of_sku(label),
             _ => is_reserved_label(sku).then_some(Label::Alone),
         }
+    }
+
+    /// If rows are added up, a number next to the units may be a shelf of the item above.
+    fn has_only_sums(&self) -> bool {
+        let is_summed = self.file.options.sums_repeated_rows();
+        self.cells.iter().enumerate().all(|(at, cell)| {
+            let may_be_sum = !is_summed || self.unit_positions().contains(&Some(at));
+            cell.is_empty() || (may_be_sum && is_number(cell))
+        })
     }
 
     pub(super) fn subtotal_marks(&self) -> Vec<Mark> {

@@ -157,3 +157,11 @@ async fn an_error_shows_the_header_line_even_if_a_cell_below_resembles_a_header(
         said.has_error("stock: ", "The line has `Item Number`");
     }
 }
+
+#[tokio::test]
+async fn a_note_in_a_column_without_a_header_is_ignored_if_all_rows_have_that_column() {
+    let shop = Shop::sqlite();
+    let file = "Name;SKU;Qty;;\nGlue;GLUE;4;;\nTape;TAPE;1;;reorder\n";
+    shop.apply(file).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("GLUE", 4), ("TAPE", 1)]));
+}

@@ -192,3 +192,39 @@ async fn skip_invalid_skips_subtotals_that_are_invalid_whatever_their_sum() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_last_row_with_nothing_but_the_exact_sum_is_skipped() {
+    let file = |last| format!("Name;SKU;Qty;Value\nTape;TAPE;5;10\nGlue;GLUE;12;36\n{last}\n");
+    for (last, flags) in [
+        (";;17;", &[][..]),
+        (";;17;46", &[]),
+        (";;17;", &["--repeats=add"]),
+        (";;17;", &["--add=7"]),
+    ] {
+        let shop = Shop::migrated().await;
+        let said = shop.apply_with(file(last), flags).await;
+        assert!(said.is_clean().out.contains("1 total skipped"), "{said:#?}");
+        assert_eq!(shop.levels().await, levels(&[("TAPE", 5), ("GLUE", 12)]));
+    }
+    for last in [";;18;", "Nails;;17;"] {
+        let said = Shop::migrated().await.stops_at(&file(last), &[]).await;
+        said.has_error("invalid: line 4", "no SKU").is(
+            1,
+            "nothing is applied: correct the invalid rows, or add --skip-invalid",
+        );
+    }
+}
+
+#[tokio::test]
+async fn an_empty_cell_alone_makes_no_total_of_a_single_other_row() {
+    for (rows, right) in [
+        ("COAT,A1,,1\nCOAT,B4,clearance,1", 2),
+        ("COAT,A1,,1\nCOAT,A2,,2\nCOAT,B4,sale,2\nCOAT,B5,sale,1", 6),
+    ] {
+        let shop = Shop::sqlite();
+        let file = format!("sku,bin,note,qty\n{rows}\n");
+        shop.apply_with(file, &["--repeats=add"]).await.is_clean();
+        assert_eq!(shop.levels().await, levels(&[("COAT", right)]));
+    }
+}

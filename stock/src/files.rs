@@ -9,7 +9,7 @@ mod import;
 mod quoting;
 mod read;
 
-pub(crate) use self::error::{RowProblem, Topic};
+pub(crate) use self::error::RowProblem;
 pub(crate) use self::export::export;
 pub(crate) use self::import::{
     BatchReport, ControlTotal, FirstPassFindings, Import, RowOutcome, Verdict,

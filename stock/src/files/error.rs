@@ -31,18 +31,6 @@ pub(crate) struct RowProblem {
     pub(crate) column: Option<String>,
     pub(crate) value: String,
     pub(crate) cause: String,
-    /// Set if the cause differs from row to row.
-    pub(crate) topic: Option<Topic>,
-}
-
-/// Groups messages of the same kind whose texts differ because each mentions a different record or
-/// line. If a topic has many messages, they are merged into one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Topic {
-    SimilarRow,
-    IncompleteRecord,
-    Lookalike,
-    Shortage,
 }
 
 impl fmt::Display for RowProblem {

@@ -1,16 +1,16 @@
 //! Groups the problems of an import into messages. Rows with the same cause share one message, and
-//! so do rows with the same topic if there are many of them.
+//! so do many rows whose causes differ only in the names and numbers that they mention.
 
 use std::collections::HashMap;
 use std::fmt;
 
-use crate::files::{RowProblem, Topic, quoted};
+use crate::files::{RowProblem, quoted};
 
 const MAX_LISTED_ROWS_PER_MESSAGE: usize = 10;
 
-/// Up to this many rows with the same topic are printed separately. Beyond that, they are
-/// merged into one message.
-const MAX_UNMERGED_ROWS_PER_TOPIC: usize = 20;
+/// Up to this many rows with similar causes are printed separately. Beyond that, they are merged
+/// into one message.
+const MAX_UNMERGED_ROWS: usize = 20;
 
 /// How many messages may be held back in case later rows have the same cause.
 const MAX_PENDING_MESSAGES: usize = 1_000;
@@ -28,20 +28,14 @@ pub(super) enum Severity {
 struct GroupKey {
     severity: Severity,
     column: Option<String>,
-    cause: SharedCause,
-}
-
-#[derive(Debug, PartialEq, Eq, Hash)]
-enum SharedCause {
-    Text(String),
-    Topic(Topic),
+    cause: String,
 }
 
 /// One message, covering all the rows that share a cause.
 #[derive(Debug)]
 pub(super) struct Message {
     severity: Severity,
-    /// The first rows, up to [`MAX_UNMERGED_ROWS_PER_TOPIC`]. Never empty.
+    /// The first rows, up to [`MAX_UNMERGED_ROWS`]. Never empty.
     listed: Vec<RowProblem>,
     rows: usize,
 }
@@ -54,9 +48,10 @@ impl PendingMessages {
         let key = GroupKey {
             severity,
             column: problem.column.clone(),
-            cause: match problem.topic {
-                Some(topic) => SharedCause::Topic(topic),
-                None => SharedCause::Text(problem.cause.clone()),
+            cause: match severity {
+                // Each refused row needs a step of its own, for which its numbers matter.
+                Severity::Refused => problem.cause.clone(),
+                _ => without_names_and_numbers(&problem.cause),
             },
         };
         let message = self.0.entry(key).or_insert(Message {
@@ -65,7 +60,7 @@ impl PendingMessages {
             rows: 0,
         });
         message.rows += 1;
-        if message.rows <= MAX_UNMERGED_ROWS_PER_TOPIC {
+        if message.rows <= MAX_UNMERGED_ROWS {
             message.listed.push(problem.clone());
         }
     }
@@ -98,18 +93,19 @@ impl PendingMessages {
 }
 
 impl Message {
-    /// Splits the message into one per row if it covers only a few rows and their causes differ.
-    fn split_if_few_rows(self) -> Vec<Self> {
-        let is_like_first = |problem: &RowProblem| problem.cause == self.listed[0].cause;
-        if self.rows > MAX_UNMERGED_ROWS_PER_TOPIC || self.listed.iter().all(is_like_first) {
+    /// Splits the message into one for each exact cause, if it covers only a few rows.
+    fn split_if_few_rows(mut self) -> Vec<Self> {
+        if self.rows > MAX_UNMERGED_ROWS {
             return vec![self];
         }
-        let alone = |problem| Self {
+        self.listed.sort_by(|a, b| a.cause.cmp(&b.cause));
+        let parts = self.listed.chunk_by(|a, b| a.cause == b.cause);
+        let message = |problems: &[RowProblem]| Self {
             severity: self.severity,
-            listed: vec![problem],
-            rows: 1,
+            listed: problems.to_vec(),
+            rows: problems.len(),
         };
-        self.listed.into_iter().map(alone).collect()
+        parts.map(message).collect()
     }
 }
 
@@ -138,4 +134,10 @@ impl fmt::Display for Message {
             ")"
         })
     }
+}
+
+/// Drops the digits of a cause, and the text that it quotes in backticks.
+fn without_names_and_numbers(cause: &str) -> String {
+    let unquoted = cause.split('`').step_by(2).flat_map(str::chars);
+    unquoted.filter(|c| !c.is_ascii_digit()).collect()
 }

@@ -7,7 +7,7 @@ use clap::ValueEnum as _;
 
 use super::batches::ResolvedRow;
 use crate::domain::sku::Sku;
-use crate::files::error::{RowProblem, Topic};
+use crate::files::error::RowProblem;
 use crate::files::quoting::quoted;
 use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::options::{Doubt, Options};
@@ -148,7 +148,7 @@ impl Objection {
             .doubt()
             .map_or(cause.clone(), |doubt| with_flag(&cause, doubt));
         let row = entry.valid_row().map(|resolved| &resolved.row);
-        let mut problem = match (self, row) {
+        Some(match (self, row) {
             (_, Some(row)) if let Some(cell) = self.shown_cell(row) => {
                 columns.cell_problem(entry.line, Some(cell.position), &cell.text, cause)
             }
@@ -160,14 +160,7 @@ impl Objection {
                 ..own.clone()
             },
             _ => entry.name.as_ref()?.problem(entry.line, columns, cause),
-        };
-        problem.topic = match self {
-            Self::Lookalike(_) => Some(Topic::Lookalike),
-            Self::Similar { .. } => Some(Topic::SimilarRow),
-            Self::Incomplete { .. } => Some(Topic::IncompleteRecord),
-            _ => None,
-        };
-        Some(problem)
+        })
     }
 
     /// The cell that gives rise to the objection, if it is none of those that are imported.

@@ -8,7 +8,7 @@ use super::own_changes::OwnChanges;
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::plural::count_of;
 use crate::domain::record::StockRecord;
-use crate::files::error::{RowProblem, Topic};
+use crate::files::error::RowProblem;
 use crate::files::read::columns::{ColumnRole, Columns};
 use crate::files::read::file::StockFile;
 use crate::files::read::options::BelowCommitted;
@@ -111,12 +111,8 @@ impl RowPlan {
                  docs/recipes.md)",
                 self.row.name
             );
-            RowProblem {
-                topic: Some(Topic::Shortage),
-                ..self
-                    .row
-                    .problem_in_column(columns, ColumnRole::Quantity, cause)
-            }
+            self.row
+                .problem_in_column(columns, ColumnRole::Quantity, cause)
         })
     }
 

@@ -204,7 +204,6 @@ impl Columns {
             column: position.map(|position| self.headers[position].clone()),
             value: value.to_string(),
             cause: cause.to_string(),
-            topic: None,
         }
     }
 

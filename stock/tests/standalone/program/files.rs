@@ -216,17 +216,21 @@ async fn any_skus_survive_export_and_import() {
 #[tokio::test]
 async fn an_interrupted_import_says_where_to_continue() {
     let shop = Shop::sqlite();
-    // The messages about contradicting rows overfill the pipe, so the import waits for this test.
+    let long_sku = |line: u64| format!("{}-{line}", "x".repeat(100));
+    let stored = String::from_iter((2..=6_000).map(|line| long_sku(line) + ",0\n"));
+    shop.apply(format!("sku,stock\n{stored}")).await.is_clean();
+    let stored = shop.levels().await.len();
+    // The messages about refused rows overfill the pipe, so the import waits for this test.
     let row = |line: u64| match line % 100 {
-        0 => format!("L{line},1\n"),
-        _ => format!("{}-{},{line}\n", "x".repeat(100), line / 4),
+        0 => format!("L{line},,1\n"),
+        _ => long_sku(line) + ",5,4\n",
     };
     let file = format!(
-        "sku,stock\n{}L100,1\n",
+        "sku,expected,stock\n{}L100,,1\n",
         (2..=6_000).map(row).collect::<String>()
     );
     std::fs::write(shop.folder.path().join("file.csv"), &file).unwrap();
-    let flags = ["import", "file.csv", "--apply", "--skip-invalid"];
+    let flags = ["import", "file.csv", "--apply"];
     let mut import = command(&shop.folder, &flags)
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -255,19 +259,17 @@ async fn an_interrupted_import_says_where_to_continue() {
         message,
         format!("stock: stopped after {right}: interrupted")
     );
-    assert_eq!(shop.levels().await.len(), last / 100);
+    assert_eq!(shop.levels().await.len(), stored + last / 100);
 
     // Neither the first row of this article nor its repeat may undo a sale.
     shop.apply("sku,stock\nL100,0\n").await;
-    let flags = [
-        "--apply",
-        "--skip-invalid",
-        "--from-line",
-        &next.to_string(),
-    ];
+    let flags = ["--apply", "--from-line", &next.to_string()];
     shop.import(&file, &flags).await;
     let levels = shop.levels().await;
-    assert_eq!((levels.len(), levels[&("L100".into(), 0)]), (60, 0));
+    assert_eq!(
+        (levels.len(), levels[&("L100".into(), 0)]),
+        (stored + 60, 0)
+    );
 }
 
 #[tokio::test]

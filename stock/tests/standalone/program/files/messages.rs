@@ -24,6 +24,19 @@ async fn each_kind_of_import_problem_is_printed_once_with_its_number_of_rows() {
 
     for (header, row, flags, cause) in [
         ("sku,stock", "TEE-#,1", "", "differs from `Tee-1`"),
+        ("sku,stock", "Tee-#,8\nTee-#,9", "", "with different values"),
+        (
+            "sku,product_id,stock",
+            "Tee-#,99,8",
+            "",
+            "belongs to product",
+        ),
+        (
+            "sku,variant_id,stock",
+            "Tee-#,#,8",
+            "",
+            "belongs to variant",
+        ),
         ("sku,stock,damaged", "Tee-#,9,1", "", "--accept held-back"),
         (
             "sku,stock",

@@ -157,10 +157,15 @@ impl<'a> Screen<'a> {
         } = self.total;
         let noun = if listed == 1 { "unit" } else { "units" };
         let part = if self.is_partial { "this part of " } else { "" };
+        let rows = if self.tally.has_invalid_rows() {
+            "the valid rows of "
+        } else {
+            ""
+        };
         print_line(if is_allowed {
             format!(
-                "control total: {listed} {noun} in {part}the file; the import adds {added} and \
-                 removes {removed}"
+                "control total: {listed} {noun} in {rows}{part}the file; the import adds {added} \
+                 and removes {removed}"
             )
         } else {
             format!("control total: {listed} {noun} in the valid rows; the import changes nothing")

@@ -84,6 +84,10 @@ impl Tally {
         self.resets + self.additions + self.regroupings + self.removals > 0
     }
 
+    pub(super) fn has_invalid_rows(&self) -> bool {
+        self.invalid > 0
+    }
+
     pub(super) fn has_problems(&self) -> bool {
         self.invalid + self.refused > 0
     }

@@ -163,10 +163,11 @@ impl Objection {
         })
     }
 
-    /// The cell that gives rise to the objection, if it is none of those that are imported.
+    /// The cell that gives rise to the objection, if it does not name the record.
     fn shown_cell<'a>(&self, row: &'a Row) -> Option<&'a Cell> {
         match self {
             Self::HeldBack => Some(&row.held_back.as_ref()?.cell),
+            Self::Subtotal => row.totals_cell.as_ref(),
             _ => None,
         }
     }

@@ -203,6 +203,7 @@ impl<'a> RowCells<'a> {
         if quantity == Ok(None) && expected == Ok(None) && !self.may_regroup() {
             return Ok(None);
         }
+        let marks = self.subtotal_marks();
         Ok(Some(Row {
             line: self.row.line,
             name: self.parse_record_name()?,
@@ -211,7 +212,8 @@ impl<'a> RowCells<'a> {
             expected: expected?,
             signed: self.signed_units(),
             held_back: self.held_back_units(),
-            marks: self.subtotal_marks(),
+            totals_cell: self.totals_cell(&marks),
+            marks,
         }))
     }
 

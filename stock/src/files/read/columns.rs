@@ -181,6 +181,13 @@ impl Columns {
             || self.quantity_is_one_of(FALLBACK_STOCK_LEVEL_HEADERS)
     }
 
+    pub(super) fn has_known_sku_header(&self) -> bool {
+        let roles = [ColumnRole::Sku, ColumnRole::VariantId];
+        roles
+            .into_iter()
+            .any(|role| self.role_has_header(role, self.known_headers(role)))
+    }
+
     pub(super) fn headers(&self) -> &[String] {
         &self.headers
     }

@@ -41,7 +41,9 @@ impl Header {
     /// Fails if the header may be the first row of data. A date such as `03.02` is no quantity.
     pub(super) fn check_is_not_data(&self) -> Result<(), FileError> {
         let header = self.columns.quantity_header();
-        if let Err(NumberError::Text | NumberError::Fraction) = parse_whole_number(header, None) {
+        let number = parse_whole_number(header, None);
+        let is_name = matches!(number, Err(NumberError::Text | NumberError::Fraction));
+        if is_name || self.columns.has_known_sku_header() {
             return Ok(());
         }
         Err(self.error(format!(
@@ -120,7 +122,8 @@ impl RejectedHeader {
             format!(
                 "the header line seems to be missing. Add a first line that names each column in \
                  order, such as `sku{delimiter}quantity`. If this line is the header, use --column \
-                 sku=HEADER --column quantity=HEADER"
+                 sku=HEADER --column quantity=HEADER, but first rename the column of quantities if \
+                its header is a whole number"
             )
         } else {
             cause

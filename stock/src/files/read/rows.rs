@@ -90,6 +90,8 @@ pub(crate) struct Row {
     pub(crate) held_back: Option<HeldBackUnits>,
     /// Empty unless the row could be counted on top of the rows that it sums up.
     pub(crate) marks: Vec<Mark>,
+    /// The last cell with a word for totals, if the `marks` have one and the SKU has none.
+    pub(crate) totals_cell: Option<Cell>,
 }
 
 /// A cell that a message may show.

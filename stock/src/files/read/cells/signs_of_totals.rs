@@ -3,6 +3,7 @@
 use super::RowCells;
 use crate::files::read::columns::ColumnRole;
 use crate::files::read::number::is_number;
+use crate::files::read::rows::Cell;
 use crate::files::read::totals::{Label, Mark, is_reserved_label};
 
 impl RowCells<'_> {
@@ -28,6 +29,13 @@ impl RowCells<'_> {
         self.cells.iter().enumerate().all(|(at, cell)| {
             let may_be_sum = !is_summed || self.unit_positions().contains(&Some(at));
             cell.is_empty() || (may_be_sum && is_number(cell))
+        })
+    }
+
+    pub(super) fn totals_cell(&self, marks: &[Mark]) -> Option<Cell> {
+        marks.iter().rev().find_map(|mark| match mark {
+            Mark::AnyWord(at) if self.totals_label().is_none() => Some(self.cell(*at)),
+            _ => None,
         })
     }
 

@@ -248,3 +248,23 @@ async fn the_advised_column_flag_imports_available_units_under_any_header() {
     shop.apply_with(file, &flags).await.is_clean();
     assert_eq!(shop.levels().await, levels(&[("A", 8)]));
 }
+
+#[tokio::test]
+async fn the_advice_for_a_header_of_numbers_leads_to_the_right_stock() {
+    let shop = Shop::sqlite();
+    let said = shop.apply("Artikel;101;102\nMUG;4;7\n").await;
+    said.has_error("stock: ", "first rename the column of quantities");
+    let flags = ["--column=sku=Artikel", "--column=quantity=Store 102"];
+    shop.apply_with("Artikel;101;Store 102\nMUG;4;7\n", &flags)
+        .await
+        .is_clean();
+
+    // A known header shows that the line is no row of data.
+    let file = "SKU;101;102\nCAP;2;3\n";
+    let said = shop.apply(file).await;
+    said.has_error("stock: ", "use --column quantity=HEADER");
+    shop.apply_with(file, &["--column=quantity=102"])
+        .await
+        .is_clean();
+    assert_eq!(shop.levels().await, levels(&[("MUG", 7), ("CAP", 3)]));
+}

@@ -14,11 +14,6 @@ async fn a_dry_run_and_the_import_print_the_same_control_total_below_the_summary
         ("A,,12\nC,,2", "--below-committed=zero", [14, 2, 2]),
         ("A,1,12\nA,2,3\nNEW,,4", "--add=n1", [19, 19, 0]),
         ("A,1,100\nA,2,5\nA,All,105", "--repeats=add", [210, 200, 0]),
-        (
-            "A,1,100\nA,2,5\nB,1,x\nTotal,,105",
-            "--repeats=add --skip-invalid",
-            [105, 95, 0],
-        ),
         (&huge, "", [(2_049 << 53) - 2_049, (2_049 << 53) - 2_049, 0]),
     ] {
         let shop = Shop::sqlite();
@@ -90,4 +85,19 @@ async fn the_control_total_shows_no_change_if_an_invalid_row_stops_the_import() 
         1,
         "control total: 5 units in the valid rows; the import changes nothing",
     );
+}
+
+#[tokio::test]
+async fn the_control_total_says_that_it_leaves_out_skipped_rows() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,qty\nA,10\n").await;
+    let file = "sku,shelf,qty\nA,1,100\nA,2,5\nB,1,x\nTotal,,105\n";
+    let flags = ["--repeats=add", "--skip-invalid"];
+    for said in [
+        shop.import(file, &flags).await,
+        shop.apply_with(file, &flags).await,
+    ] {
+        let right = "105 units in the valid rows of the file; the import adds 95 and removes 0";
+        assert!(said.out.contains(right), "{said:#?}");
+    }
 }

@@ -228,3 +228,16 @@ async fn an_empty_cell_alone_makes_no_total_of_a_single_other_row() {
         assert_eq!(shop.levels().await, levels(&[("COAT", right)]));
     }
 }
+
+#[tokio::test]
+async fn a_doubt_about_totals_shows_the_cell_with_the_word() {
+    for (row, cell) in [
+        ("A,Summe,18", "column `source`, value `Summe`"),
+        ("A Total,Sum,18", "column `sku`, value `A Total`"),
+        ("A,,18", "column `sku`, value `A`"),
+    ] {
+        let file = format!("sku,source,qty\nA,A1,6\nA,B2,12\n{row}\n");
+        let said = Shop::sqlite().import(file, &["--repeats=add"]).await;
+        said.has_error(&format!("invalid: line 4, {cell}"), "--accept totals");
+    }
+}

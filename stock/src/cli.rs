@@ -69,8 +69,9 @@ const EXIT_STATUS_HELP: &str = "\
 Exit status:
   0  success
   1  failure, or a failed check (demo: the protected sale oversold; health: not ready; check and
-     reconcile: a record differs; import: a row is invalid or refused)
-  2  invalid settings";
+     reconcile: a record differs; import: nothing is applied, or it stopped early)
+  2  invalid settings
+  3  import: applied, but without some invalid or refused rows";
 
 /// An inventory service that never oversells, however many buyers want one item at once.
 #[derive(Debug, Parser)]

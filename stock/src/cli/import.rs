@@ -20,13 +20,16 @@ use crate::inventory::Inventory;
 use crate::settings::{RepositoryKind, Secret, Settings, file_parser};
 use crate::store::DatabaseUrl;
 
+/// The exit status of an import that has applied its file, but not every row of it.
+const ROWS_LEFT_OUT_EXIT_STATUS: u8 = 3;
+
 /// Creates and resets records from a CSV file, or adds a delivery. Without --apply, it only
 /// previews the changes.
 ///
 /// Reads files from `stock export`, Shopify, WooCommerce, Magento and other systems, or any CSV
 /// file with a header line. Use the same settings as the running instances, so that their caches
-/// see the changes. If it doubts the file, it changes nothing and exits with 1. A refused row gives
-/// that status too.
+/// see the changes. If it doubts the file, it changes nothing and exits with 1. If it applies the
+/// file without some invalid or refused rows, it exits with 3.
 #[derive(Debug, Args)]
 pub(crate) struct Import {
     /// The CSV file to import, or - for standard input.
@@ -156,7 +159,13 @@ impl Import {
             screen.print_planned_summary(&survey, is_allowed);
         }
         let has_problems = survey.verdict != Verdict::Sound || screen.tally.has_problems();
-        Ok(ExitCode::from(u8::from(has_problems)))
+        Ok(if !has_problems {
+            ExitCode::SUCCESS
+        } else if is_allowed && screen.tally.has_accepted_rows() {
+            ExitCode::from(ROWS_LEFT_OUT_EXIT_STATUS)
+        } else {
+            ExitCode::FAILURE
+        })
     }
 
     /// Applies the batches one at a time. A signal stops the import only between batches.

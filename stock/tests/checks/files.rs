@@ -52,7 +52,7 @@ pub(crate) async fn a_stock_take_during_a_sale(shop: &Shop, lag: Duration) {
     ];
     let said = shop.apply(counted(&export, &counts)).await;
     said.is(
-        1,
+        3,
         "0 created, 2 reset, 0 unchanged, 1 without a quantity, 3 refused",
     )
     .has_error(

@@ -92,6 +92,11 @@ impl Tally {
         self.invalid + self.refused > 0
     }
 
+    /// Whether the import changes anything, or has found a row that needs no change.
+    pub(super) fn has_accepted_rows(&self) -> bool {
+        self.change_count() + self.unchanged + self.existing + self.booked > 0
+    }
+
     /// Whether there are rows, and none has a quantity.
     pub(super) fn has_only_blank_rows(&self) -> bool {
         let changed = self.change_count() - self.removals;

@@ -64,7 +64,7 @@ async fn the_documented_query_undoes_a_wrong_import_and_keeps_later_changes(back
         shop.ship(&skus.concat(), &skus.map(|sku| (sku, 1))).await;
         rounds.push(shop.apply(rows.join("\n")).await);
     }
-    assert_eq!([rounds[0].status, rounds[1].status], [Some(1); 2]);
+    assert_eq!([rounds[0].status, rounds[1].status], [Some(3); 2]);
     rounds[2].is_clean();
     // Variant 9 still has no SKU.
     let on_the_shelf = [

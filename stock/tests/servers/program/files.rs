@@ -86,12 +86,12 @@ async fn an_import_needs_the_shared_cache_and_rejects_resident_records_without_t
     said.has_error("stock: ", "set REDIS_HOST").has_messages(1);
     let shop = shop_with_redis(&backend, &redis, "row-lock");
     let said = shop.apply(file).await;
-    said.is(1, "0 created, 1 reset, 0 unchanged, 1 refused")
+    said.is(3, "0 created, 1 reset, 0 unchanged, 1 refused")
         .has_error("refused: line 2", "is resident");
     let said = shop
         .apply_with("sku,product_id\nHOT,7\nCOLD,7\n", &["--regroup"])
         .await;
-    said.is(1, "0 created, 0 reset, 0 unchanged, 1 regrouped, 1 refused")
+    said.is(3, "0 created, 0 reset, 0 unchanged, 1 regrouped, 1 refused")
         .has_error("refused: line 2", "is resident");
 }
 
@@ -140,7 +140,7 @@ async fn an_import_rejects_only_the_row_changed_by_a_concurrent_shipment() {
         seller.execute("COMMIT").await.unwrap();
     };
     let (said, ()) = tokio::join!(shop.apply("sku,stock,counted\nA,10,7\nB,10,7\n"), commit);
-    said.is(1, "0 created, 1 reset, 0 unchanged, 1 refused")
+    said.is(3, "0 created, 1 reset, 0 unchanged, 1 refused")
         .has_error("refused: line 3", "`B`");
     assert_eq!(shop.levels().await, levels(&[("A", 7), ("B", 9)]));
 }

@@ -79,7 +79,7 @@ async fn an_invalid_row_stops_the_whole_import_unless_skip_invalid_is_set() {
 
     let skip = ["--apply", "--skip-invalid"];
     let said = shop.import(&file, &skip).await;
-    said.is(1, "1000 created, 0 reset, 0 unchanged, 2 invalid");
+    said.is(3, "1000 created, 0 reset, 0 unchanged, 2 invalid");
 }
 
 #[tokio::test]
@@ -111,7 +111,7 @@ async fn an_import_rejects_rows_that_disagree_about_the_same_record() {
     assert_eq!(shop.apply(file).await.status, Some(1));
     assert_eq!(shop.levels().await, levels(&[("OLD", 1)]));
     let said = shop.import(file, &["--apply", "--skip-invalid"]).await;
-    said.is(1, "1 created, 0 reset, 0 unchanged, 1 repeated, 8 invalid")
+    said.is(3, "1 created, 0 reset, 0 unchanged, 1 repeated, 8 invalid")
         .has_error(
             "invalid: line 4, column `stock`, value `1`",
             "line 5 has the same record",
@@ -288,7 +288,7 @@ async fn a_stock_take_with_a_renamed_count_column_does_not_restore_shipped_units
     said.has_error("stock: file.csv: line 1: `Gezählt`", "--column quantity=");
     let flags = ["--apply", "--column", "quantity=Gezählt"];
     let said = shop.import(&file, &flags).await;
-    said.is(1, "0 created, 1 reset, 0 unchanged, 1 refused")
+    said.is(3, "0 created, 1 reset, 0 unchanged, 1 refused")
         .has_error("refused: line 2, column `stock`", "a stock of 8");
     let said = shop
         .import("SKU,On hand (current),Gezählt\nA,10,10\n", &flags)

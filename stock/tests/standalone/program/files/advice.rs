@@ -72,7 +72,7 @@ async fn an_import_below_ordered_units_leaves_none_available_with_the_advised_fl
 
     let file = "sku,qty\nCART,0\nPAID,2\nENOUGH,4\n";
     let refused = shop.import(file, &[]).await;
-    refused.is(1, "0 to create, 1 to reset, 0 unchanged, 2 refused");
+    refused.is(3, "0 to create, 1 to reset, 0 unchanged, 2 refused");
     let flags = advised(&refused, "--below-committed");
     let said = shop.import(file, &flags).await;
     said.is(0, "line 2: reset `CART` in warehouse 0 from 10 to 1");

@@ -62,7 +62,7 @@ async fn a_delivery_import_rejects_another_quantity_under_an_already_booked_id()
             "`7` has already added another quantity, 12,",
         )
         .has_error("refused: line 2", "only the difference");
-        assert_eq!(said.status, Some(1));
+        assert_eq!(said.status, Some(3));
     }
     book(&shop, "8", "sku,qty\nMUG,12\n", &[]).await.is_clean();
     assert_eq!(shop.levels().await, levels(&[("MUG", 64), ("TEE", 11)]));
@@ -83,7 +83,7 @@ async fn a_delivery_import_skips_all_rows_of_a_record_that_has_an_invalid_row() 
         said.has_error("invalid: line 3", cause);
         assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
         let said = book(&shop, "7", &file(row), &["--skip-invalid"]).await;
-        said.is(1, "0 created, 1 added to, 0 already booked, 2 invalid")
+        said.is(3, "0 created, 1 added to, 0 already booked, 2 invalid")
             .has_error("invalid: line 2", "the invalid line 3");
         assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 15)]));
         book(&shop, "7", &file("MUG,,0,3"), &[]).await.is_clean();

@@ -544,7 +544,7 @@ async fn skip_invalid_skips_all_rows_of_a_doubtful_record_but_not_a_doubt_about_
         let said = shop.apply_with(file.replace(" / ", "\n"), &flags).await;
         let stock = stock(&shop).await;
         assert!(stock.starts_with("CAP=7 MUG=10 PEN="), "{file}: {stock}");
-        assert_eq!(said.status, Some(1), "{file}");
+        assert_eq!(said.status, Some(3), "{file}");
     };
     join_all(cases.into_iter().map(check)).await;
     for case in [absent()[0], again()[0]] {

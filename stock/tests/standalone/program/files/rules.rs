@@ -57,7 +57,7 @@ async fn records_missing_from_an_import_are_reported_or_zeroed_with_absent_zero(
     let file = "sku,qty\nA,1\nBLANK,InStock\nBAD,many\n,4\n";
     let said = shop.apply_with(file, &["--skip-invalid"]).await;
     said.is(
-        1,
+        3,
         "2 records with available units are not in the file, such as `B` in warehouse 0. \
          --absent zero removes these units",
     );
@@ -175,7 +175,7 @@ async fn an_import_zeroes_no_missing_record_while_a_row_is_unreadable() {
         shop.stops_at(&format!("sku,qty\nA,2\n{row}\n"), &ZERO)
             .await;
         said.has_error("refused: 1 record", "line 3 leaves open");
-        assert_eq!(said.status, Some(1));
+        assert_eq!(said.status, Some(3));
     }
     let flags = ["--skip-invalid", "--absent=zero"];
     let said = shop.stops_at("sku,qty\nA,1\nTotal,6\n", &flags).await;
@@ -304,4 +304,26 @@ async fn neither_a_total_nor_a_skipped_location_affects_the_records_of_another_w
     shop.apply_with(file, &["--skip-invalid"]).await;
     let stored = Vec::from_iter(shop.levels().await.into_values());
     assert_eq!(stored, [5, 3, 2]);
+}
+
+#[tokio::test]
+async fn an_import_that_leaves_out_only_some_rows_has_a_status_of_its_own() {
+    for (rows, flag, status, stock) in [
+        ("A,,7\n,,2", "--skip-invalid", 3, 7),
+        ("A,,5\n,,2", "--skip-invalid", 3, 5),
+        ("A,5,7\nB,4,2", "--absent=keep", 3, 7),
+        ("A,,7\n,,2", "--absent=keep", 1, 5),
+        ("A,,x\n,,2", "--skip-invalid", 1, 5),
+        ("A,4,7", "--absent=keep", 1, 5),
+        ("A,,7\nTotal,,9", "--skip-invalid", 1, 5),
+        ("A,,7", "--skip-invalid", 0, 7),
+    ] {
+        let shop = Shop::sqlite();
+        shop.apply("sku,qty\nA,5\nB,5\n").await;
+        let file = format!("sku,expected,qty\n{rows}\n");
+        let dry_run = shop.import(&file, &[flag]).await;
+        let said = shop.apply_with(&file, &[flag]).await;
+        assert_eq!([dry_run.status, said.status], [Some(status); 2], "{file}");
+        assert_eq!(shop.levels().await, levels(&[("A", stock), ("B", 5)]));
+    }
 }

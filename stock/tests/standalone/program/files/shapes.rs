@@ -100,7 +100,7 @@ async fn an_import_rejects_only_the_row_that_has_a_broken_quote() {
     let shop = Shop::sqlite();
     let file = "sku,title,qty\nA,x,5\nX,\"1\", 2\" x,3\nB,x,7\n\"Y,x,1\nC,\"x\",90\nZ,\"cut\n";
     let said = shop.apply_with(file, &["--skip-invalid"]).await;
-    said.is(1, "3 created, 0 reset, 0 unchanged, 3 invalid")
+    said.is(3, "3 created, 0 reset, 0 unchanged, 3 invalid")
         .has_error("invalid: line 3", "expected 3 cells, found 4")
         .has_error("invalid: line 5", "(2 rows: lines 5, 7)");
     assert_eq!(shop.levels().await, levels(&RIGHT));
@@ -111,7 +111,7 @@ async fn an_import_accepts_a_short_row_that_lacks_only_unused_columns() {
     let shop = Shop::sqlite();
     let file = "sku,title,qty,price,note\nA,x,5\nB,x,7,1.50\nC,x,90,2.00,new\nD,x\n";
     let said = shop.apply_with(file, &["--skip-invalid"]).await;
-    said.is(1, "3 created, 0 reset, 0 unchanged, 1 invalid")
+    said.is(3, "3 created, 0 reset, 0 unchanged, 1 invalid")
         .has_error("invalid: line 5", "ends before the column `qty`")
         .has_messages(1);
     assert_eq!(shop.levels().await, levels(&RIGHT));

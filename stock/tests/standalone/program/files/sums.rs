@@ -38,7 +38,7 @@ async fn a_record_with_an_invalid_row_is_skipped_as_a_whole() {
         (&far_apart, ""),
     ] {
         let (said, stock) = sum(file, &format!("--skip-invalid {flags}")).await;
-        assert_eq!((said.status, stock), (Some(1), 100), "{file}: {said:#?}");
+        assert_eq!((said.status, stock), (Some(3), 100), "{file}: {said:#?}");
         said.has_error(
             "invalid: line 2",
             "the invalid line 3 may be about the same record",
@@ -82,7 +82,7 @@ async fn a_record_is_skipped_if_a_row_of_its_sum_has_no_quantity() {
         let (said, stock) = sum(file, &format!("--skip-invalid {flags}")).await;
         said.has_error("invalid: line 3", "enter its units, or 0")
             .has_messages(2);
-        assert_eq!((said.status, stock), (Some(1), 100), "{file}: {said:#?}");
+        assert_eq!((said.status, stock), (Some(3), 100), "{file}: {said:#?}");
     }
 }
 

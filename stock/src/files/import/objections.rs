@@ -185,9 +185,9 @@ impl Objection {
                 columns.advice_for_available_units()
             ),
             Self::OrdersLeftOut => "the column has only available units, but becomes the whole \
-                stock, so the item's open orders would be subtracted twice. Unless the other system \
-                does not know these orders, read a column that includes their units instead, with \
-                --column quantity=HEADER"
+                stock, so the item's open orders would be subtracted twice. Unless the other \
+                system does not know these orders, read a column that includes their units \
+                instead, with --column quantity=HEADER"
                 .into(),
             Self::Subtotal => "the row has a word for totals or an empty cell, and the sum of \
                 other rows. If it is a totals row, delete all such rows, or their units count twice"
@@ -205,10 +205,12 @@ impl Objection {
             Self::NotCounted => "the row has no quantity, so --absent zero would leave the \
                 record's units on sale; enter its quantity, or delete the row if it is sold out"
                 .into(),
-            Self::RepeatedList => "apart from any new items, this list is the same as the last one \
+            Self::RepeatedList => {
+                "apart from any new items, this list is the same as the last one \
                 for these records, so the row may bring back units that have left since; import a \
                 current list"
-                .into(),
+                    .into()
+            }
             Self::BookedElsewhere => "this delivery has already booked the item in a warehouse \
                 that the file does not name. If that was the wrong one, take the units back with a \
                 `remove` operation, and book them under a new id"

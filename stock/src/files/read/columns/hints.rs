@@ -63,7 +63,11 @@ impl Columns {
             }
             None => subtract,
         };
-        advice + ". To keep open orders, see \"Moving in with open orders\" in docs/recipes.md"
+        format!(
+            "{advice}. If an item has open orders here, instead subtract only the units that they \
+             do not hold, and accept the doubt. To bring another system's orders along, see \
+             \"Moving in with open orders\" in docs/recipes.md"
+        )
     }
 
     /// Whether the file has a header that only `stock export` writes.

@@ -88,6 +88,18 @@ async fn fewer_available_units_than_the_quantity_are_doubted_unless_orders_here_
 }
 
 #[tokio::test]
+async fn the_advice_for_damaged_units_next_to_open_orders_leads_to_the_right_stock() {
+    let shop = shop_with_order().await;
+    let file = |units| format!("sku,On hand,Damaged,Committed,Available\nMUG,{units},1,4,7\n");
+    let said = shop.stops_at(&file(12), &[]).await;
+    said.has_error("invalid: line 2", "only the units that they do not hold");
+    shop.apply_with(file(11), &["--accept=held-back"])
+        .await
+        .is_clean();
+    assert_eq!(shop.levels().await, levels(&[("MUG", 11), ("CAP", 5)]));
+}
+
+#[tokio::test]
 async fn only_a_count_in_an_export_may_list_orders_that_have_ended() {
     let shop = shop_with_order().await;
     let export = shop.export().await;

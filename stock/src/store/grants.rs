@@ -86,7 +86,7 @@ impl Grant {
 impl Store {
     /// Returns the missing privileges without which orders or probes fail.
     pub(crate) async fn missing_grants_for_orders(&self) -> Result<Vec<String>, StoreError> {
-        let table = match MigrationsTable::of_store(self).await {
+        let table = match self.migrations_table().await {
             // Choosing the table reads no other.
             Err(error) if error.is_missing_privilege() => MigrationsTable::Sqlx,
             table => table?,

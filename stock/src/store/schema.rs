@@ -85,9 +85,20 @@ impl Store {
         Ok(())
     }
 
+    /// The table that has our migrations, or will get them.
+    pub(super) async fn migrations_table(&self) -> Result<MigrationsTable, StoreError> {
+        for sign in &migrations::SIGNS_OF_SQLX_TABLE {
+            let rows = self.query_rows(Statement::new(sign, []), |_| Ok(()));
+            if rows.await?.is_empty() {
+                return Ok(MigrationsTable::Stock);
+            }
+        }
+        Ok(MigrationsTable::Sqlx)
+    }
+
     /// The part of [`check_schema`](Self::check_schema) that only reads.
     pub(crate) async fn check_migrations_and_detect_newer(&self) -> Result<bool, StoreError> {
-        let table = MigrationsTable::of_store(self).await?;
+        let table = self.migrations_table().await?;
         let select = Statement::new(table.sql(&SELECT_MIGRATIONS), []);
         let found = self.query_rows(select, parse_migration_row).await?;
         if found.iter().any(|row| row.version == COPY_MARK_VERSION) {

@@ -16,7 +16,6 @@ use super::number::{
     parse_whole_number,
 };
 use super::options::{Doubt, Negative};
-use super::reader::Surroundings;
 use super::rows::{Cell, QuantityCell, RecordName, Row, RowEntry, SignedUnits};
 use super::sku_cell::{SKU_LIST_ERROR, is_sku_list, unescape_sku};
 use super::source::{ENCODING_ADVICE, is_illegible};
@@ -51,6 +50,16 @@ const EMBEDDED_ROWS_ERROR: &str = "a quoted cell holds whole rows; add --quotes 
 const SHORT_ROW_ERROR: &str = "the row has fewer cells than the others, so a value may be cut off \
     or in the wrong column; add the missing cells. If the file only omits empty cells at the end \
     of a row, add --accept short-rows";
+
+/// What the rows around a row show about it.
+#[derive(Debug, Default)]
+pub(super) struct Surroundings {
+    /// The last value above in the column that says whether the other system tracks an item.
+    pub(super) tracking_above: String,
+    /// The number of cells in the nearest row above that fits the header.
+    pub(super) width_above: Option<usize>,
+    pub(super) below: Option<TextRow>,
+}
 
 /// The text of one row.
 pub(super) struct RowCells<'a> {

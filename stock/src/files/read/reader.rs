@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::cells::RowCells;
+use super::cells::{RowCells, Surroundings};
 use super::file::StockFile;
 use super::rows::{Row, RowEntry};
 use super::table::{TextRow, TextRowReader};
@@ -24,16 +24,6 @@ pub(crate) struct ReadSummary {
     pub(crate) unreadable: Option<u64>,
     /// The line of the last row, if cells are missing from it.
     pub(crate) cut_off: Option<u64>,
-}
-
-/// What the rows around a row show about it.
-#[derive(Debug, Default)]
-pub(super) struct Surroundings {
-    /// The last value above in the column that says whether the other system tracks an item.
-    pub(super) tracking_above: String,
-    /// The number of cells in the nearest row above that fits the header.
-    pub(super) width_above: Option<usize>,
-    pub(super) below: Option<TextRow>,
 }
 
 /// Reads and validates the rows below the header.

@@ -42,7 +42,7 @@ impl<'a> Target<'a> {
     pub(super) async fn open(store: &'a Store) -> Result<Self, StoreError> {
         Ok(Self {
             store,
-            migrations: MigrationsTable::of_store(store).await?,
+            migrations: store.migrations_table().await?,
             run: rand::random::<u64>() >> 1,
         })
     }

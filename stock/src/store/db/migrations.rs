@@ -11,7 +11,9 @@ use sha2::{Digest as _, Sha384};
 use sqlx::migrate::{MigrateError, Migration, MigrationType};
 use sqlx::{AssertSqlSafe, SqlSafeStr as _};
 
-pub(in crate::store) use self::table::{MigrationsSql, MigrationsTable, migrations_sql};
+pub(in crate::store) use self::table::{
+    MigrationsSql, MigrationsTable, SIGNS_OF_SQLX_TABLE, migrations_sql,
+};
 use crate::failpoint;
 
 /// The files of this name in `migrations/mysql` and `migrations/sqlite`.

@@ -6,14 +6,13 @@
 
 use sqlx::{Executor as _, MySqlConnection, SqliteConnection};
 
-use crate::store::db::statement::{Sql, Statement};
-use crate::store::{Store, StoreError};
+use crate::store::db::statement::Sql;
 
 /// sqlx's table is ours if each of these queries, in this order, returns a row.
 ///
 /// The first one asks the catalogue, because a server tells a user with grants on single tables
 /// that access to a missing table is denied.
-static SIGNS_OF_SQLX_TABLE: [Sql; 2] = [
+pub(in crate::store) static SIGNS_OF_SQLX_TABLE: [Sql; 2] = [
     Sql {
         mysql: "SELECT 1 FROM information_schema.tables
             WHERE table_schema = DATABASE() AND table_name = '_sqlx_migrations'",
@@ -51,16 +50,6 @@ macro_rules! migrations_sql {
 pub(in crate::store) use migrations_sql;
 
 impl MigrationsTable {
-    pub(in crate::store) async fn of_store(store: &Store) -> Result<Self, StoreError> {
-        for sign in &SIGNS_OF_SQLX_TABLE {
-            let rows = store.query_rows(Statement::new(sign, []), |_| Ok(()));
-            if rows.await?.is_empty() {
-                return Ok(Self::Stock);
-            }
-        }
-        Ok(Self::Sqlx)
-    }
-
     pub(in crate::store) async fn of_mysql(connection: &mut MySqlConnection) -> sqlx::Result<Self> {
         for sign in &SIGNS_OF_SQLX_TABLE {
             if connection.fetch_all(sign.mysql).await?.is_empty() {

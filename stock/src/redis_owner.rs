@@ -91,7 +91,7 @@ impl Ownership {
     /// The error for a refused claim.
     pub(crate) fn refusal(&self) -> RedisError {
         let mut reason =
-            "another database is using it; give each database its own REDIS_DB".to_owned();
+            "another database is using it; check DATABASE_URL, and give each database its own REDIS_DB".to_owned();
         if self.purpose == Purpose::Resident {
             reason += ". If this is the same shop on a new server, and its orders are waiting in \
                 Redis, write them with `stock reconcile`";

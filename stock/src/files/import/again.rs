@@ -80,11 +80,10 @@ impl RepeatedListCheck {
         inventory: &Inventory,
         to: &mut Objections,
     ) -> Result<List, Error> {
-        let digest = self.all_rows.filter(|_| !self.is_partial);
         let mut is_repeated = false;
         if !to.is_accepted(Doubt::Again) {
             let store = inventory.instance().store();
-            for rows in digest.into_iter().chain(self.stored_rows) {
+            for rows in self.all_rows.into_iter().chain(self.stored_rows) {
                 is_repeated |= store.last_list(rows.records).await? == Some(rows.quantities);
             }
         }
@@ -94,7 +93,8 @@ impl RepeatedListCheck {
             }
         }
         Ok(List {
-            digest,
+            // A repeated list stays outdated after its new records have been created.
+            digest: self.all_rows.filter(|_| !self.is_partial || is_repeated),
             is_repeated,
         })
     }

@@ -126,7 +126,7 @@ impl FirstPassFindings {
             .check_continued_rows(closing_total, &mut objections);
         if let Some(line) = seen.cut_off.filter(|line| Some(*line) != closing_total) {
             let cause = format!(
-                "the file may be cut off, because its last row, in line {line}, lacks cells; \
+                "the file may be cut off, because its last row, in line {line}, is incomplete; \
                  download or export it again"
             );
             objections.raise_for_file(Doubt::ShortRows, &cause);

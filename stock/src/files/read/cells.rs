@@ -12,8 +12,8 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use super::columns::{ColumnRole, Columns};
 use super::file::StockFile;
 use super::number::{
-    NO_QUANTITY_WORDS, NOT_STOCKED, NumberError, SOLD_OUT_WORDS, is_one_of, parse_negative_number,
-    parse_whole_number,
+    NO_QUANTITY_WORDS, NOT_STOCKED, NumberError, SOLD_OUT_WORDS, is_number, is_one_of,
+    parse_negative_number, parse_whole_number,
 };
 use super::options::{Doubt, Negative};
 use super::rows::{Cell, QuantityCell, RecordName, Row, RowEntry, SignedUnits};
@@ -181,13 +181,25 @@ impl<'a> RowCells<'a> {
         let (width, above) = (self.row.width(), self.around.width_above);
         // A download that stops within a row leaves no line ending.
         if !self.row.has_line_ending {
-            return width < above.unwrap_or(self.named_column_count());
+            return self.row.ends_in_quotes || width < above.unwrap_or(self.named_column_count());
         }
         let below = self.around.below.as_ref();
-        above.is_some_and(|above| width < above)
-            && below.is_none_or(|below| width < below.width())
+        let is_shorter = above.is_some_and(|above| width < above)
+            && below.is_none_or(|below| width < below.width());
+        (is_shorter || self.may_be_shifted())
             && self.columns.accepts_cell_count(width)
             && !self.columns.is_expected_cell_count(width)
+    }
+
+    /// Whether a missing cell may have moved the quantity into the unread column before it, and a
+    /// number such as the price into its place.
+    fn may_be_shifted(&self) -> bool {
+        let before = self
+            .position(ColumnRole::Quantity)
+            .and_then(|at| at.checked_sub(1));
+        self.row.width() < self.file.width_with_price
+            && is_number(self.text(before))
+            && self.columns.positions_in_use().all(|at| Some(at) != before)
     }
 
     /// The number of columns, without those at the end that have no header.

@@ -6,7 +6,9 @@ use super::columns::{ColumnOverride, ColumnRole, Columns};
 use super::header::Header;
 use super::number::{Decimal, has_plus_sign, infer_decimal_mark, is_number};
 use super::options::Options;
-use super::searches::{DeliveredColumnSearch, IdentifierColumnSearch, LocationColumnSearch};
+use super::searches::{
+    AvailableFlagSearch, DeliveredColumnSearch, IdentifierColumnSearch, LocationColumnSearch,
+};
 use super::source::RereadableFile;
 use super::table::TextRowReader;
 use crate::domain::operation::Id;
@@ -32,6 +34,8 @@ pub(crate) struct StockFile {
     pub(crate) last_line: u64,
     /// The fewest cells in a row that fits the header.
     pub(super) min_width: usize,
+    /// The most cells in a row that has a number after its quantity, such as a price.
+    pub(super) width_with_price: usize,
     /// What to do about a row without a SKU.
     pub(super) naming_advice: String,
 }
@@ -62,6 +66,7 @@ impl StockFile {
             decimals: HashMap::new(),
             rows: 0,
             min_width: usize::MAX,
+            width_with_price: 0,
             naming_advice: String::new(),
         };
         file.prescan_rows()?;
@@ -124,6 +129,7 @@ impl StockFile {
         let mut names = IdentifierColumnSearch::new(columns);
         let mut locations = LocationColumnSearch::new(columns);
         let mut arrivals = DeliveredColumnSearch::new(columns, &self.options);
+        let mut flag = AvailableFlagSearch::default();
         while let Some(row) = table.next_row(Some(columns))? {
             self.rows += 1;
             self.last_line = row.line;
@@ -138,7 +144,11 @@ impl StockFile {
                 return Err(self.header.error(cause));
             }
             let quantity = columns.position(ColumnRole::Quantity);
+            if quantity.is_some_and(|position| is_number(row.cell(position + 1))) {
+                self.width_with_price = self.width_with_price.max(cells.len());
+            }
             let quantity = quantity.map_or("", |position| row.cell(position));
+            flag.inspect_cells(quantity, columns.available.map_or("", |at| row.cell(at)));
             if self.options.add.is_none() && has_plus_sign(quantity) && is_number(quantity) {
                 let (line, cause) = (row.line, format!("{} {PLUS_SIGN_ERROR}", quoted(quantity)));
                 return Err(FileError::Column { line, cause });
@@ -157,6 +167,7 @@ impl StockFile {
             return Err(self.header.error(cause));
         }
         self.naming_advice = names.into_advice();
+        self.header.columns.available.take_if(|_| flag.is_flag());
         Ok(())
     }
 }

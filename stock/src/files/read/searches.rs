@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
 
 use super::columns::{ColumnRole, Columns};
-use super::number::{NO_QUANTITY_WORDS, is_one_of, leading_units};
+use super::number::{NO_QUANTITY_WORDS, is_number, is_one_of, leading_units, parse_whole_number};
 use super::options::Options;
 use super::sku_cell::unescape_sku;
 use super::source::{ENCODING_ADVICE, is_illegible};
@@ -192,5 +192,25 @@ fn is_valid_identifier(name: &str, role: ColumnRole) -> bool {
     match role {
         ColumnRole::VariantId => name.parse().is_ok_and(|number| Id::new(number).is_ok()),
         _ => unescape_sku(name).is_ok_and(|sku| Sku::new(sku).is_ok()),
+    }
+}
+
+/// Finds out whether a column such as `Available` has 1 for "yes", instead of a number of units.
+#[derive(Debug, Default)]
+pub(super) struct AvailableFlagSearch {
+    has_other_numbers: bool,
+    ones_next_to_more_units: usize,
+}
+
+impl AvailableFlagSearch {
+    pub(super) fn inspect_cells(&mut self, quantity: &str, available: &str) {
+        let is_zero_or_one = |cell| matches!(parse_whole_number(cell, None), Ok(0 | 1));
+        let is_other_number = |cell| is_number(cell) && !is_zero_or_one(cell);
+        self.has_other_numbers |= is_other_number(available);
+        self.ones_next_to_more_units += usize::from(available == "1" && is_other_number(quantity));
+    }
+
+    pub(super) fn is_flag(&self) -> bool {
+        !self.has_other_numbers && self.ones_next_to_more_units > 1
     }
 }

@@ -31,6 +31,8 @@ pub(super) struct TextRow {
     lines: usize,
     cells: Vec<String>,
     pub(super) has_line_ending: bool,
+    /// Whether its line leaves a quoted cell open.
+    pub(super) ends_in_quotes: bool,
     pub(super) quote_issue: Option<QuoteIssue>,
 }
 
@@ -117,8 +119,12 @@ impl TextRowReader {
             _ => !columns.accepts_cell_count(row.cells.len()),
         };
         if is_misread && let Some(repaired) = self.repair_row_if_unambiguous(columns)? {
-            return Ok(repaired);
+            row = repaired;
         }
+        let mut splitter = RowSplitter::new(self.delimiter, QuoteStyle::Csv);
+        row.ends_in_quotes = is_misread
+            && row.lines == 1
+            && splitter.add_line(self.lines.peek(0)?.unwrap_or_default()) == Err(SplitError::Open);
         Ok(row)
     }
 
@@ -167,6 +173,7 @@ impl TextRowReader {
             line,
             lines,
             has_line_ending: self.lines.unterminated_line != Some(line + lines as u64 - 1),
+            ends_in_quotes: false,
             cells: splitter.cells,
             quote_issue: None,
         }

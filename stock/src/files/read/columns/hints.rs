@@ -64,8 +64,8 @@ impl Columns {
             None => subtract,
         };
         format!(
-            "{advice}. If an item has open orders here, instead subtract only the units that they \
-             do not hold, and accept the doubt. To bring another system's orders along, see \
+            "{advice}. If an item has open orders here, instead lower its quantity in the file by \
+             only the units that they do not hold, and accept the doubt. To bring another system's orders along, see \
              \"Moving in with open orders\" in docs/recipes.md"
         )
     }

@@ -88,6 +88,23 @@ async fn fewer_available_units_than_the_quantity_are_doubted_unless_orders_here_
 }
 
 #[tokio::test]
+async fn a_column_that_only_says_whether_an_item_is_available_has_no_units() {
+    let shop = Shop::sqlite();
+    let file = "sku,qty,Available\nA,10,1\nB,20,1\nC,0,0\n";
+    shop.apply(file).await.is_clean();
+    assert_eq!(
+        shop.levels().await,
+        levels(&[("A", 10), ("B", 20), ("C", 0)])
+    );
+    for units in ["A,1,0\nB,1,1\nC,1,1\n", "A,10,1\nB,20,1\nC,2,2\n"] {
+        let said = shop
+            .stops_at(&format!("sku,qty,Available\n{units}"), &[])
+            .await;
+        said.has_error("invalid: ", "--accept held-back");
+    }
+}
+
+#[tokio::test]
 async fn the_advice_for_damaged_units_next_to_open_orders_leads_to_the_right_stock() {
     let shop = shop_with_order().await;
     let file = |units| format!("sku,On hand,Damaged,Committed,Available\nMUG,{units},1,4,7\n");

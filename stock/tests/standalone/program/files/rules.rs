@@ -196,6 +196,9 @@ async fn a_new_item_does_not_make_a_repeated_list_current() {
     let file = "sku,qty\nPOSTER,1\nMUG,5\n";
     let said = shop.stops_at(file, &["--skip-invalid"]).await;
     said.has_error("invalid: line 2", "--accept again");
+    shop.apply_with(file, &["--create-only"]).await.is_clean();
+    let said = shop.stops_at(file, &[]).await;
+    said.has_error("invalid: line 2", "--accept again");
     shop.apply("sku,qty\nPOSTER,0\nMUG,5\n").await.is_clean();
     assert_eq!(shop.levels().await, levels(&[("POSTER", 0), ("MUG", 5)]));
 }

@@ -75,7 +75,8 @@ impl Resident {
             return Err(mismatch_error(
                 "records are resident in another Redis",
                 "use the REDIS_HOST, REDIS_PORT and REDIS_DB of the other instances. If that Redis \
-                 has lost its data, or this database is a test copy, run `stock residents release --force`",
+                 has lost its data, or this database is a test copy, run `stock residents release \
+                 --force`",
             ));
         }
         *self.names.recognised.lock() = named;

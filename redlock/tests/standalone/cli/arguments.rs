@@ -88,7 +88,7 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
             NODES,
             &["unexpected argument ' ' found"],
         ),
-        (&["preflight", "ttl=5"], NODES, &["'ttl=5'"]),
+        (&["preflight", "ttl=5"], NODES, &["'ttl=***'"]),
         (
             &["preflight", "--key", "key", "hush=="],
             NODES,

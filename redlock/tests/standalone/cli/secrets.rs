@@ -212,7 +212,7 @@ async fn a_usage_error_shows_an_ordinary_argument_and_numbers_a_hidden_one() {
     let url = format!("redis://:{}@host", ENDS.concat());
     for (args, words) in [
         (&["inspect", "order:1", "order:2"][..], "'order:2'"),
-        (&["inspect", "--nodes", &url, "a b", "c=d"], "'c=d'"),
+        (&["inspect", "--nodes", &url, "a b", "c=d"], "'c=***'"),
         (&["inspect", "job", &url], "'***' (argument 3)"),
     ] {
         let said = output_without_passwords(args, None, &[64]).await;

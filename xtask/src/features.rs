@@ -143,7 +143,9 @@ mod tests {
     fn stock_pins_no_crate_but_redlock() {
         let stock = crate::command::package("stock").unwrap();
         for dependency in stock["dependencies"].as_array().unwrap() {
-            let is_open = dependency["req"].as_str().unwrap().starts_with('^');
+            let requirement = dependency["req"].as_str().unwrap();
+            let is_minimum = requirement.starts_with(">=") && !requirement.contains(',');
+            let is_open = requirement.starts_with('^') || is_minimum;
             let is_ours = dependency["path"].is_string();
             assert!(is_open || is_ours, "{dependency}");
         }

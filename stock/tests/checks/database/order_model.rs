@@ -23,7 +23,10 @@ use crate::support::backends::Backend;
 use crate::support::records::reconciled_audit;
 use crate::support::service::Client;
 
+/// A run goes on after its usual steps until it has met all [`CASES`].
 const STEPS: u64 = 700;
+const MAX_STEPS: u64 = 10 * STEPS;
+
 const VARIANTS: [u64; 3] = [1, 2, 3];
 
 /// The units in each warehouse. The first one sells out.
@@ -65,7 +68,10 @@ async fn random_order_requests_on_two_instances_match_a_reference_model(backend:
         seen: BTreeSet::new(),
     };
     run.create_records().await;
-    for step in 0..STEPS {
+    for step in 0..MAX_STEPS {
+        if step >= STEPS && CASES.iter().all(|case| run.seen.contains(*case)) {
+            break;
+        }
         run.step = step;
         let order = step / STEPS_OF_AN_ORDER + run.random.random_range(0..3);
         run.act(order).await;

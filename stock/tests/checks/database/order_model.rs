@@ -215,8 +215,9 @@ impl Run<'_> {
         self.model.expire(order, time);
         // The time is a part of the request's id, so a hold must not get the same one twice.
         let past = format!(
-            "2020-01-01 00:{:02}:{:02}.000",
-            self.step / 60,
+            "2020-01-01 {:02}:{:02}:{:02}.000",
+            self.step / 3_600,
+            self.step / 60 % 60,
             self.step % 60
         );
         let overdue = format!(

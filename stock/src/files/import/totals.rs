@@ -128,7 +128,7 @@ impl TotalsCheck {
         let sku = entry.name.as_ref().and_then(|name| name.sku.as_ref());
         let is_sum = self.all.rows > 1 && (self.all.is(number) || self.group.is(number));
         if label.is_some() && (is_sum || self.sums_item(sku, number)) {
-            // Rows like an invalid one are left out whatever their numbers, so none counts twice.
+            // The import never applies an invalid or reserved row, so its units cannot count twice.
             if entry.content.is_ok() && !is_reserved {
                 to.raise(entry.line, Objection::Subtotal);
             }

@@ -25,6 +25,10 @@ pub(crate) struct Args {
     /// Tasks in throughput, habits and cluster. The tables for the page assume the default
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) tasks: u32,
+    /// Runs only the variants of handover and other-requests whose names contain this text. May be
+    /// repeated
+    #[arg(long, value_name = "TEXT")]
+    only: Vec<String>,
     /// The maxmemory-policy of the nodes, which never fill up
     #[arg(long, default_value = "noeviction")]
     pub(crate) policy: String,
@@ -41,7 +45,8 @@ pub(crate) struct Args {
     /// Also draws the chart into this file, as SVG. A relative path begins in the folder `redlock`
     #[arg(long, value_name = "FILE")]
     pub(crate) chart: Option<PathBuf>,
-    /// This bench as built with a release, which then takes part in the workloads with free locks
+    /// This bench as built with a release, which then takes part in the workloads that use
+    /// processes
     #[arg(long, value_name = "PROGRAM")]
     release: Option<PathBuf>,
     /// Uses tokio's current-thread runtime instead of two workers
@@ -74,8 +79,10 @@ pub(crate) enum Workload {
     ManyLeases,
     /// Nodes behind a network with latency
     DistantNodes,
-    /// 4 processes of one task on one key
+    /// 4 or 8 processes of one task on one key, with and without pauses
     Handover,
+    /// The same with readers, two names and `lock_any`
+    OtherRequests,
     /// Clients in different regions that ask for one key at the same moment
     Rivals,
     /// 16 tasks on 12 names, next to a dead, distant, frozen or stuttering node
@@ -102,6 +109,11 @@ impl Args {
         let all = Workload::value_variants().iter().copied();
         all.filter(|workload| self.workloads.is_empty() || self.workloads.contains(workload))
             .collect()
+    }
+
+    /// Whether `--only` allows the variant with this name.
+    pub(crate) fn includes_variant(&self, name: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|text| name.contains(text))
     }
 
     /// Returns this crate, its release if one takes part, and `others`.

@@ -40,13 +40,13 @@ const TABLES: [(&str, &[Row]); 11] = [
         Row::new("16 tasks in one process", "contended-tasks: 1 ms of work", RATE),
         Row::new("the same, without any work", "contended-tasks: no work", RATE),
         Row::new("16 tasks in four processes", "contended-processes: 1 ms of work", RATE),
-        Row::new("four single-task processes, 1 ms away", "handover: 1 ms away", RATE),
+        Row::new("four single-task processes, 1 ms away", "handover: 5 nodes, 4 far, no pause", RATE),
     ]),
     ("wait for that lock", &[
         Row::new("16 tasks in one process, p99", "contended-tasks: 1 ms of work", WAIT_P99),
         Row::new("the same, without any work", "contended-tasks: no work", WAIT_P99),
         Row::new("16 tasks in four processes, p99", "contended-processes: 1 ms of work", WAIT_P99),
-        Row::new("four single-task processes, longest wait", "handover: 1 ms away", WAIT_MAX),
+        Row::new("four single-task processes, longest wait", "handover: 5 nodes, 4 far, no pause", WAIT_MAX),
     ]),
     ("locks per second on 12 names", &[
         Row::new("three nodes, one dead", "sick-nodes: 3 nodes, dead", RATE),

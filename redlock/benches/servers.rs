@@ -85,12 +85,7 @@ impl Servers {
         Network(proxies)
     }
 
-    /// What a node has served since its start, on average over the nodes.
-    pub(crate) async fn served(&self) -> anyhow::Result<Served> {
-        self.served_by(self.connections.len()).await
-    }
-
-    /// The same for the first `count` nodes.
+    /// What a node has served since its start, on average over the first `count` nodes.
     pub(crate) async fn served_by(&self, count: usize) -> anyhow::Result<Served> {
         let mut sum = Served::default();
         for connection in &self.connections[..count] {

@@ -66,6 +66,7 @@ pub(crate) async fn run(
         Workload::ManyLeases => many_leases::run(bench, report).await,
         Workload::DistantNodes => distant_nodes::run(bench, report).await,
         Workload::Handover => handover::run(bench, report).await,
+        Workload::OtherRequests => handover::run_other_requests(bench, report).await,
         Workload::Rivals => rivals::run(bench, report).await,
         Workload::SickNodes => sick_nodes::run(bench, report).await,
         Workload::Readers => readers::run(bench, report).await,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::contest::{Contest, contest};
+use super::contest::{Contest, Pause, Wanted, contest};
 use super::{Bench, Report, fresh_key};
 use crate::contender::Kind;
 
@@ -13,24 +13,24 @@ const TASKS: u32 = 16;
 struct Variant {
     name: &'static str,
     work: Duration,
-    thought: Duration,
+    pause: Pause,
 }
 
 const VARIANTS: [Variant; 3] = [
     Variant {
         name: "1 ms of work",
         work: Duration::from_millis(1),
-        thought: Duration::ZERO,
+        pause: Pause::None,
     },
     Variant {
         name: "no work",
         work: Duration::ZERO,
-        thought: Duration::ZERO,
+        pause: Pause::None,
     },
     Variant {
-        name: "1 ms of work, 5 ms of thought",
+        name: "1 ms of work, 5 ms pause",
         work: Duration::from_millis(1),
-        thought: Duration::from_millis(5),
+        pause: Pause::Fixed(Duration::from_millis(5)),
     },
 ];
 
@@ -42,8 +42,9 @@ pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Resul
                 let terms = Contest {
                     key: fresh_key(),
                     tasks: TASKS,
+                    wanted: Wanted::OneName,
                     work: variant.work,
-                    thought: variant.thought,
+                    pause: variant.pause,
                     time: bench.args.seconds,
                 };
                 let record = contest(contender, &terms).await?;

@@ -1,62 +1,141 @@
-//! How fast a lock passes between processes, and what the waiting costs the nodes.
+//! How fast a lock passes between processes of one task each, in which order, and what the waiting
+//! costs the nodes.
 
 use std::time::Duration;
 
 use testkit::measure::Turn;
 use tokio::time::sleep;
 
-use super::contest::Contest;
+use super::contest::{Contest, Pause, Wanted};
 use super::measures::{COMMANDS, NODE};
 use super::processes::Processes;
 use super::{Bench, Report, fresh_key};
+use crate::args::NODES;
 use crate::contender::Kind;
 
-const KINDS: [Kind; 2] = [Kind::Redlock, Kind::Rslock];
-/// One of them holds the lock, the others wait.
-const PROCESSES: usize = 4;
 const MILLISECOND: Duration = Duration::from_millis(1);
 
+const PAUSES: [(&str, Pause); 5] = [
+    ("dropped guards", Pause::NoneAfterDrop),
+    ("no pause", Pause::None),
+    ("1 ms pause", Pause::Fixed(MILLISECOND)),
+    ("5 ms pause", Pause::Fixed(Duration::from_millis(5))),
+    ("random pause", Pause::UpTo(Duration::from_millis(10))),
+];
+
+const OTHER_REQUESTS: [(&str, Wanted); 3] = [
+    ("readers and writers", Wanted::ReadingOrWriting),
+    ("two names", Wanted::TwoNames),
+    ("either of two names", Wanted::EitherName),
+];
+
+/// The processes of one variant.
+#[derive(Clone)]
+struct Load {
+    processes: usize,
+    urls: Vec<String>,
+    wanted: Wanted,
+    work: Duration,
+    pause: Pause,
+}
+
+/// Measures requests for one name.
 pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Result<()> {
     let network = bench.servers.at_distance(MILLISECOND..=MILLISECOND).await;
-    for (name, urls, work) in [
-        ("1 ms away", network.urls(), MILLISECOND),
-        ("1 ms of work", bench.servers.urls(), MILLISECOND),
-        ("100 ms of work", bench.servers.urls(), 100 * MILLISECOND),
-    ] {
-        for _ in 0..bench.args.rounds {
-            for kind in KINDS {
-                report.add(name, kind, turn(bench, &urls, kind, work).await?);
-                bench.clear(kind).await?;
+    let usual = Load::usual(bench);
+    for (fleet, nodes) in [("5 nodes", NODES), ("1 node", 1)] {
+        for (distance, urls) in [("near", bench.servers.urls()), ("far", network.urls())] {
+            for processes in [4, 8] {
+                for (habit, pause) in PAUSES {
+                    let load = Load {
+                        processes,
+                        urls: urls[..nodes].to_vec(),
+                        pause,
+                        ..usual.clone()
+                    };
+                    let variant = format!("{fleet}, {processes} {distance}, {habit}");
+                    load.compare(bench, report, &variant).await?;
+                }
             }
+        }
+    }
+    let work = 100 * MILLISECOND;
+    let load = Load { work, ..usual };
+    load.compare(bench, report, "100 ms of work").await
+}
+
+/// Measures the requests that have no place in a list of waiters.
+pub(super) async fn run_other_requests(
+    bench: &Bench,
+    report: &mut Report<'_>,
+) -> anyhow::Result<()> {
+    for (request, wanted) in OTHER_REQUESTS {
+        for (habit, pause) in PAUSES {
+            let load = Load {
+                wanted,
+                pause,
+                ..Load::usual(bench)
+            };
+            let variant = format!("{request}, {habit}");
+            load.compare(bench, report, &variant).await?;
         }
     }
     Ok(())
 }
 
-/// Counts while the processes work: not their connecting, and not the last locks, which are granted
-/// after the time.
-async fn turn(bench: &Bench, urls: &[String], kind: Kind, work: Duration) -> anyhow::Result<Turn> {
-    let time = bench.args.seconds;
-    let contest = Contest {
-        key: fresh_key(),
-        tasks: 1,
-        work,
-        thought: Duration::ZERO,
-        time,
-    };
-    let processes = Processes::start(bench, urls.to_vec(), kind, contest, PROCESSES).await?;
-    let before = bench.servers.served().await?;
-    processes.go().await?;
-    sleep(time).await;
-    let after = bench.servers.served().await?;
-    let record = processes.record().await?;
-    let mut turn = record.turn(time);
-    turn.extend([
-        (
-            COMMANDS,
-            (after.commands - before.commands) / record.locks(),
-        ),
-        (NODE, (after.processor - before.processor) / record.locks()),
-    ]);
-    Ok(turn)
+impl Load {
+    fn usual(bench: &Bench) -> Self {
+        Self {
+            processes: 4,
+            urls: bench.servers.urls(),
+            wanted: Wanted::OneName,
+            work: MILLISECOND,
+            pause: Pause::None,
+        }
+    }
+
+    async fn compare(
+        &self,
+        bench: &Bench,
+        report: &mut Report<'_>,
+        variant: &str,
+    ) -> anyhow::Result<()> {
+        if !bench.args.includes_variant(variant) {
+            return Ok(());
+        }
+        for _ in 0..bench.args.rounds {
+            for kind in bench.args.ours_and(&[Kind::Rslock]) {
+                report.add(variant, kind, self.turn(bench, kind).await?);
+                bench.clear(kind).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Counts while the processes work: not their connecting, and not the last locks, which are
+    /// granted after the time.
+    async fn turn(&self, bench: &Bench, kind: Kind) -> anyhow::Result<Turn> {
+        let time = bench.args.seconds;
+        let contest = Contest {
+            key: fresh_key(),
+            tasks: 1,
+            wanted: self.wanted,
+            work: self.work,
+            pause: self.pause,
+            time,
+        };
+        let urls = self.urls.clone();
+        let processes = Processes::start(bench, urls, kind, contest, self.processes).await?;
+        let before = bench.servers.served_by(self.urls.len()).await?;
+        processes.go().await?;
+        sleep(time).await;
+        let after = bench.servers.served_by(self.urls.len()).await?;
+        let record = processes.record().await?;
+        let commands = after.commands - before.commands;
+        let processor = after.processor - before.processor;
+        let mut turn = record.turn(time);
+        turn.push((COMMANDS, commands / record.locks()));
+        turn.push((NODE, processor / record.locks()));
+        Ok(turn)
+    }
 }

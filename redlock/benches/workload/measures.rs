@@ -23,9 +23,12 @@ pub(crate) const LEFT: Measure = Measure::new("memory left a name", Unit::Bytes)
 /// How long that memory stays.
 pub(crate) const LEFT_FOR: Measure = Measure::new("left for", Unit::Seconds);
 
+pub(crate) const WAIT_MEAN: Measure = Measure::new("wait mean", Unit::Seconds);
 pub(crate) const WAIT_P50: Measure = Measure::new("wait p50", Unit::Seconds);
 pub(crate) const WAIT_P99: Measure = Measure::new("wait p99", Unit::Seconds);
 pub(crate) const WAIT_MAX: Measure = Measure::new("wait max", Unit::Seconds);
+/// The share of the grants that came while an older request was still waiting.
+pub(crate) const OVERTAKING: Measure = Measure::new("out of order", Unit::Share);
 pub(crate) const LONG_WAITS: Measure = Measure::new("waits over 2 s", Unit::Number);
 /// The round trips until the first of several rivals has a free lock.
 pub(crate) const FIRST_GRANT_P50: Measure = Measure::new("round trips p50", Unit::Number);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::contest::Contest;
+use super::contest::{Contest, Pause, Wanted};
 use super::processes::Processes;
 use super::{Bench, Report, fresh_key};
 use crate::contender::Kind;
@@ -10,7 +10,7 @@ use crate::contender::Kind;
 const READERS: u32 = 1_000;
 const PROCESSES: [(&str, u32); 2] = [("one process", 1), ("four processes", 4)];
 /// Between two locks of a task. All tasks begin at the same time.
-const THOUGHT: Duration = Duration::from_millis(200);
+const PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Result<()> {
     let (kind, time, work) = (Kind::Readers, bench.args.seconds, Duration::ZERO);
@@ -20,7 +20,8 @@ pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Resul
                 key: fresh_key(),
                 tasks: READERS / processes,
                 work,
-                thought: THOUGHT,
+                wanted: Wanted::OneName,
+                pause: Pause::Fixed(PAUSE),
                 time,
             };
             let urls = bench.servers.urls();

@@ -7,7 +7,7 @@ use testkit::measure::Turn;
 use tokio::time::sleep;
 
 use super::contest::{Contest, Pause, Wanted};
-use super::measures::{COMMANDS, NODE};
+use super::measures::{COMMANDS, NODE, SHARE};
 use super::processes::Processes;
 use super::{Bench, Report, fresh_key};
 use crate::args::NODES;
@@ -64,7 +64,7 @@ pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Resul
     load.compare(bench, report, "100 ms of work").await
 }
 
-/// Measures the requests that have no place in a list of waiters.
+/// Measures other requests, among themselves and next to requests for one name.
 pub(super) async fn run_other_requests(
     bench: &Bench,
     report: &mut Report<'_>,
@@ -78,6 +78,36 @@ pub(super) async fn run_other_requests(
             };
             let variant = format!("{request}, {habit}");
             load.compare(bench, report, &variant).await?;
+        }
+    }
+    let newcomers = [
+        ("a reader", Kind::Readers, Wanted::OneName),
+        ("two names", Kind::Redlock, Wanted::TwoNames),
+        ("the release", Kind::Release, Wanted::OneName),
+    ];
+    for (newcomer, kind, wanted) in newcomers {
+        for (habit, pause) in PAUSES {
+            let variant = format!("{newcomer} beside three writers, {habit}");
+            let takes_part = bench
+                .args
+                .ours_and(&[Kind::Readers, Kind::Redlock])
+                .contains(&kind);
+            if !takes_part || !bench.args.includes_variant(&variant) {
+                continue;
+            }
+            let load = Load {
+                wanted,
+                pause,
+                ..Load::usual(bench)
+            };
+            for _ in 0..bench.args.rounds {
+                report.add(
+                    &variant,
+                    Kind::Redlock,
+                    load.turn_beside_writers(bench, kind).await?,
+                );
+                bench.clear(kind).await?;
+            }
         }
     }
     Ok(())
@@ -112,18 +142,44 @@ impl Load {
         Ok(())
     }
 
-    /// Counts while the processes work: not their connecting, and not the last locks, which are
-    /// granted after the time.
-    async fn turn(&self, bench: &Bench, kind: Kind) -> anyhow::Result<Turn> {
-        let time = bench.args.seconds;
-        let contest = Contest {
+    fn contest(&self, time: Duration) -> Contest {
+        Contest {
             key: fresh_key(),
             tasks: 1,
             wanted: self.wanted,
             work: self.work,
             pause: self.pause,
             time,
+        }
+    }
+
+    /// Runs one process of this load and `kind`, while the others ask for one name.
+    async fn turn_beside_writers(&self, bench: &Bench, kind: Kind) -> anyhow::Result<Turn> {
+        let time = bench.args.seconds;
+        let contest = self.contest(time);
+        let usual = Contest {
+            wanted: Wanted::OneName,
+            ..contest.clone()
         };
+        let start =
+            |kind, contest, count| Processes::start(bench, self.urls.clone(), kind, contest, count);
+        let writers = start(Kind::Redlock, usual, self.processes - 1).await?;
+        let newcomer = start(kind, contest, 1).await?;
+        writers.go().await?;
+        newcomer.go().await?;
+        let mut all = newcomer.record().await?;
+        let own_locks = all.locks();
+        all.add(writers.record().await?);
+        let mut turn = all.turn(time);
+        turn.push((SHARE, own_locks / all.locks()));
+        Ok(turn)
+    }
+
+    /// Counts while the processes work: not their connecting, and not the last locks, which are
+    /// granted after the time.
+    async fn turn(&self, bench: &Bench, kind: Kind) -> anyhow::Result<Turn> {
+        let time = bench.args.seconds;
+        let contest = self.contest(time);
         let urls = self.urls.clone();
         let processes = Processes::start(bench, urls, kind, contest, self.processes).await?;
         let before = bench.servers.served_by(self.urls.len()).await?;

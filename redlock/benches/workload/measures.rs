@@ -37,6 +37,8 @@ pub(crate) const FIRST_GRANT_P99: Measure = Measure::new("round trips p99", Unit
 pub(crate) const BUSY: Measure = Measure::new("busy", Unit::Share);
 /// The locks of the task that got the fewest, relative to the mean.
 pub(crate) const LEAST: Measure = Measure::new("least served task", Unit::Share);
+/// The share of the locks that go to the one process that differs from the others.
+pub(crate) const SHARE: Measure = Measure::new("share of the odd process", Unit::Share);
 pub(crate) const SERVED: Measure = Measure::new("all served", Unit::Seconds);
 
 pub(crate) const LOST: Measure = Measure::new("leases lost", Unit::Number);

@@ -21,3 +21,4 @@ pub use crate::protocol::limits::{CONNECT_GRACE_PERIOD, DEFAULT_REMEMBER_TOKENS,
 pub use crate::protocol::lock_value::{holder_in_words, host_name};
 pub use crate::protocol::quorum::{Tally, VoteOutcome, quorum};
 pub use crate::protocol::resource::Claim;
+pub use crate::protocol::waiters::{Place, Rank, WaiterKind};

@@ -172,9 +172,9 @@ impl Lease {
         })
     }
 
-    /// Returns whether another process held this lock, or was waiting for it, in the second before
-    /// the nodes granted it. Treat it as a hint to keep your turn short if you can. It is always
-    /// `false` after a request that does not wait.
+    /// Returns whether another process held this lock, or was waiting for it, in the last seconds
+    /// before the nodes granted it. Treat it as a hint to keep your turn short if you can. It is
+    /// always `false` after a request that does not wait.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
@@ -406,6 +406,12 @@ impl Lease {
     /// still need the claim.
     pub(crate) fn leave_claim(&self) -> bool {
         self.inner.grant.holders.leave(self)
+    }
+
+    /// Whether the claim has a token for another writer, and may still be handed over.
+    pub(crate) fn has_next_token(&self, now: Moment) -> bool {
+        let Grant { range, token, .. } = &self.inner.grant;
+        range.next_handover_token(*token, now).is_some()
     }
 
     /// When the client first asked for the claim. This stays the same across hand-overs.

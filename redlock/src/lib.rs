@@ -142,6 +142,7 @@ pub mod safety {}
 /// [glossary]: crate#the-algorithm-and-its-terms
 /// [operating]: crate::operating
 /// [lost-counters]: crate::safety#lost-counters
+/// [order]: crate::safety#the-order-of-waiters
 /// [other-nodes]: crate::operating#other-kinds-of-node
 /// [reference]: crate::reference
 #[cfg_attr(doc, doc = include_str!("../docs/guide.md"))]

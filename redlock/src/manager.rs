@@ -151,6 +151,7 @@ impl Redlock {
     ///
     /// This method is cancel safe, because it only waits.
     pub async fn close(&self, timeout: Duration) -> bool {
+        self.shared.queue.end_kept_turns();
         let has_released = wait_until(timeout, || self.shared.nodes.are_releases_delivered()).await;
         let guards = self.leases(usize::MAX).len();
         if guards > 0 {

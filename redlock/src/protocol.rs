@@ -11,3 +11,4 @@ pub(crate) mod renewal;
 pub(crate) mod resource;
 pub(crate) mod restart;
 pub(crate) mod truncation;
+pub(crate) mod waiters;

@@ -3,36 +3,43 @@
 //!
 //! Only the first task in a queue asks the nodes. If this process holds the lock itself, its lease
 //! is handed from task to task without asking them (see
-//! [`TokenRange`](crate::protocol::fencing::TokenRange)).
+//! [`TokenRange`](crate::protocol::fencing::TokenRange)). If other processes want the lock too, the
+//! queue takes one place in the nodes' [lists of waiters](crate::protocol::waiters).
 
 mod backoff;
-mod fairness;
-mod fairness_without_notices;
+mod contention;
 mod fast_path;
 mod first_readers;
+mod kept_turns;
+mod notices;
+mod pauses;
+mod release;
 mod retry;
 mod ticket;
 mod tickets;
 
 use std::collections::hash_map::Entry;
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
 pub(crate) use self::backoff::RetryHints;
-use self::fairness::Fairness;
-use self::fairness_without_notices::FairnessPauses;
+use self::contention::Contention;
 pub(crate) use self::first_readers::FirstReaders;
-use self::retry::{ExpectedLockState, RetrySchedule};
+use self::kept_turns::KeptTurns;
+use self::notices::Subscription;
+use self::pauses::FairnessPauses;
+pub(crate) use self::release::ReleaseOptions;
+use self::retry::RetrySchedule;
 use self::ticket::Waiter;
-pub(crate) use self::tickets::{Tickets, Turn};
+pub(crate) use self::tickets::{Asking, Tickets, Turn};
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
-use crate::protocol::resource::Claim;
+use crate::protocol::waiters::Rank;
 use crate::round::nodes::Nodes;
 
 /// How long an attempt waits for a permit before it runs without one. The wait is limited because a
@@ -45,21 +52,13 @@ pub(crate) type Keys = Arc<[String]>;
 /// The queues of a manager.
 pub(crate) struct WaitQueue {
     nodes: Arc<Nodes>,
-    fairness: Fairness,
+    contention: Contention,
+    kept_turns: KeptTurns,
     pauses: FairnessPauses,
     queues: Mutex<HashMap<Keys, ResourceQueue>>,
     /// Whether `lock_any` has ever been used. Its tasks wait for any release that is in flight, so
     /// from then on every release is awaited.
     has_lock_any: AtomicBool,
-}
-
-/// Whether the queue waits for the response to a release that is being sent to the nodes.
-#[derive(Clone, Copy)]
-pub(crate) enum ReleaseTracking {
-    /// The queue is kept until the response arrives, because tasks may be waiting for it.
-    Awaited,
-    /// No task would wait for the response, so the queue has been removed. This is the usual case.
-    Unawaited { held_for: Duration },
 }
 
 /// The queue for one resource. It is kept small, because every held lease has one.
@@ -71,24 +70,20 @@ struct ResourceQueue {
     fast_path_until: Option<Moment>,
     /// `None` if no task is waiting and no release is in flight.
     waiting: Option<Box<WaitState>>,
+    subscription: Option<Box<Subscription>>,
 }
 
 /// The waiting tasks, and their shared state.
 #[derive(Default)]
 struct WaitState {
     waiters: VecDeque<Arc<Waiter>>,
-    /// The claim that this process released last. The notices of that release are ignored.
-    released: Option<Arc<Claim>>,
-    /// When that release was sent. Cleared once a quorum has responded.
+    /// The queue's rank in the nodes' lists, once an attempt has used one. It passes from task to
+    /// task until one of them gets the lock.
+    rank: Option<Rank>,
+    /// When this process sent its latest release. Cleared once a quorum has responded.
     releasing_since: Option<Moment>,
-    /// How long this process held that claim.
+    /// How long this process held the lock before that release.
     held_for: Duration,
-    /// The subscriptions to other processes' releases, kept while a task is waiting for one. Locks
-    /// still work without them, but the waiting tasks then have to poll.
-    subscriptions: Vec<Box<dyn Send + Sync>>,
-    /// The latest notice from each node that sends notices: either the value of a released lock,
-    /// or `None` for the start of the subscription.
-    notices: BTreeMap<usize, Option<Vec<u8>>>,
     /// Why the last attempt failed.
     last_error: Option<LockError>,
     /// When the first task in the queue should next ask the nodes.
@@ -99,7 +94,8 @@ impl WaitQueue {
     pub(crate) fn new(nodes: &Arc<Nodes>) -> Arc<Self> {
         Arc::new(Self {
             nodes: Arc::clone(nodes),
-            fairness: Fairness::default(),
+            contention: Contention::default(),
+            kept_turns: KeptTurns::default(),
             pauses: FairnessPauses::default(),
             queues: Mutex::default(),
             has_lock_any: AtomicBool::new(false),
@@ -118,132 +114,10 @@ impl WaitQueue {
         self.queues.lock().get(keys)?.holder.clone()
     }
 
-    /// Hands the released `lease` over to the first waiting task with the next token, provided that
-    /// it `was_valid`, and returns `None`. If no hand-over is possible, the caller must release the
-    /// lease on the nodes, and pass the returned value to
-    /// [`on_release_decided`](Self::on_release_decided).
-    pub(crate) fn hand_over_or_track_release(
-        &self,
-        lease: &Lease,
-        was_valid: bool,
-        now: Moment,
-    ) -> Option<ReleaseTracking> {
-        let keys = lease.claim().keys();
-        let held_for = now.since(lease.claimed_at());
-        let mut is_awaited = true;
-        let waiter = self.with_queue(keys, |queue| {
-            queue
-                .holder
-                .take_if(|holder| holder.shares_claim_with(lease))?;
-            if was_valid && let Some(next) = queue.hand_to_first_waiter(lease, now) {
-                return Some(next);
-            }
-            // No local task takes the lease over, so it will be released on the nodes. Their
-            // response says how many other processes wait, and those go first. Keep the queue until
-            // that response arrives, if a task of this process may want the lock meanwhile.
-            is_awaited = !queue.is_unused()
-                || lease.claim().is_shared()
-                || self.has_lock_any.load(Ordering::Relaxed)
-                || self.fairness.may_be_wanted_by_others(keys, held_for, now);
-            if is_awaited {
-                let waiting = queue.waiting.get_or_insert_default();
-                waiting.released = Some(Arc::clone(lease.claim()));
-                waiting.releasing_since = Some(now);
-                waiting.held_for = held_for;
-                waiting.retry = RetrySchedule::default();
-            }
-            None
-        });
-        if let Some(waiter) = waiter {
-            waiter.wake.notify_one();
-            return None;
-        }
-        // If the nodes publish no release notices, other processes can only poll for the lock.
-        // Record a writer's release, so that this process pauses and gives them a turn. Readers
-        // need no pause, because a waiting writer keeps new readers out.
-        if !lease.claim().is_shared() && !self.nodes.quorum_publishes_releases() {
-            self.pauses.record_release(keys, lease.claimed_at(), now);
-        }
-        Some(if is_awaited {
-            ReleaseTracking::Awaited
-        } else {
-            ReleaseTracking::Unawaited { held_for }
-        })
-    }
-
-    /// Called when a quorum has responded to the `release` of `keys`, or can no longer do so.
-    /// `listeners` is the number of other processes that are waiting.
-    pub(crate) fn on_release_decided(
-        &self,
-        keys: &Keys,
-        release: ReleaseTracking,
-        listeners: usize,
-    ) {
-        let now = self.nodes.clock.now();
-        if let ReleaseTracking::Unawaited { held_for } = release {
-            return self
-                .fairness
-                .record_own_release(keys, listeners, held_for, now);
-        }
-        let first = self.with_queue(keys, |queue| {
-            let waiting = queue.waiting.as_mut()?;
-            if waiting.releasing_since.take().is_none() {
-                // No release was recorded as in flight. Readers of this process can hold the lock
-                // under several claims, and `hand_over_or_track_release` records only the release
-                // of the newest. So an older claim was released, which may have
-                // freed the lock. Let the first waiter ask at once.
-                waiting.retry.expected = ExpectedLockState::Free;
-            }
-            self.fairness
-                .record_own_release(keys, listeners, waiting.held_for, now);
-            waiting.first_ready_or_oldest_waiter(now).cloned()
-        });
-        wake(first);
-    }
-
-    /// Handles a notice from the node at index `node`. `value` is the value of the released lock on
-    /// `keys`, or `None` if a release may have been missed. The lock counts as free once a quorum
-    /// of nodes has sent the same notice.
-    fn on_release_notice(&self, keys: &Keys, node: usize, value: Option<&[u8]>) {
-        let now = self.nodes.clock.now();
-        let first = self.with_queue(keys, |queue| {
-            let waiting = queue.waiting.as_mut()?;
-            waiting.notices.insert(node, value.map(<[u8]>::to_vec));
-            let same = waiting
-                .notices
-                .values()
-                .filter(|other| other.as_deref() == value)
-                .count();
-            let is_own = waiting
-                .released
-                .as_ref()
-                .is_some_and(|own| Some(own.value().as_bytes()) == value);
-            if same != self.nodes.quorum() || is_own {
-                return None;
-            }
-            // Reset the recorded notices. All releases by readers have the same value, so the
-            // notices of the next release must be counted from zero.
-            for notice in waiting.notices.values_mut() {
-                *notice = Some(Vec::new());
-            }
-            let is_release = value.is_some();
-            if is_release {
-                self.fairness.record_other_release(keys, now);
-                waiting.retry.backoff.forget_ties();
-            }
-            let first = waiting.first_ready_or_oldest_waiter(now).cloned()?;
-            let Some(turn) = self.fairness.other_turn_length(keys) else {
-                waiting.retry.make_due_for_own_turn(is_release, now);
-                return Some(first);
-            };
-            if is_release && first.has_alternatives {
-                waiting.retry.schedule_lock_any_poll(now);
-            } else if is_release {
-                waiting.retry.postpone_until(now.after(turn));
-            }
-            None
-        });
-        wake(first);
+    fn has_waiting_tasks(&self, keys: &Keys) -> bool {
+        let queues = self.queues.lock();
+        let waiting = queues.get(keys).and_then(|queue| queue.waiting.as_ref());
+        waiting.is_some_and(|waiting| !waiting.waiters.is_empty())
     }
 
     /// Returns the latest time at which an attempt that starts `now` can end. Until then, its task
@@ -282,7 +156,10 @@ impl WaitQueue {
 
 impl ResourceQueue {
     fn is_unused(&self) -> bool {
-        self.holder.is_none() && self.fast_path_until.is_none() && self.waiting.is_none()
+        self.holder.is_none()
+            && self.fast_path_until.is_none()
+            && self.waiting.is_none()
+            && self.subscription.is_none()
     }
 
     /// Gives the successor of `lease` to the first waiting task, and returns that task. Returns
@@ -331,12 +208,8 @@ impl WaitState {
             && before.all(|other| other.is_reader() || !other.is_future_still_polled(now))
     }
 
-    /// Removes `waiter`, and drops the subscriptions if no waiters are left.
     fn remove(&mut self, waiter: &Arc<Waiter>) {
         self.waiters.retain(|other| !Arc::ptr_eq(other, waiter));
-        if self.waiters.is_empty() {
-            self.subscriptions.clear();
-        }
     }
 }
 

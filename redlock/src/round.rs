@@ -21,6 +21,7 @@ use crate::node::{Recipient, Reply, Response};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::lock_value::{holder_id, may_be_data};
 use crate::protocol::quorum::{Tally, VoteOutcome, quorum};
+use crate::protocol::waiters::Place;
 
 /// The point up to which a caller waits for a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,9 +44,17 @@ pub(crate) enum WaitUntil {
 type Responses = SmallVec<Option<Response>, 1>;
 
 /// A callback that runs once when a release is decided or split, even if no task is waiting. A
-/// split is enough, because a node that rejects a release does not have the key either. The
-/// argument is the number of other processes that subscribe to the lock.
-pub(crate) type OnDecided = Box<dyn FnOnce(usize) + Send>;
+/// split is enough, because a node that rejects a release does not have the key either.
+pub(crate) type OnDecided = Box<dyn FnOnce(OtherWaiters) + Send>;
+
+/// The other processes that want a lock, as the responses to its release show them.
+#[derive(Default)]
+pub(crate) struct OtherWaiters {
+    /// The largest number of them that subscribe to the lock on one node.
+    pub(crate) listeners: usize,
+    /// The longest list of waiters.
+    pub(crate) listed: Vec<Place>,
+}
 
 /// Decides whether the request should still be sent to the node at the given index.
 type SendCondition = Box<dyn Fn(usize) -> bool + Send + Sync>;
@@ -83,14 +92,17 @@ impl State {
         }
     }
 
-    /// Returns how many other processes subscribe to the released lock, taking the largest number
-    /// that any node reports.
-    fn max_listeners(&self) -> usize {
-        let listeners = self.responses.iter().map(|response| match response {
-            Some(Ok(Reply::Released { listeners })) => *listeners,
-            _ => 0,
-        });
-        listeners.max().unwrap_or_default()
+    fn other_waiters(&self) -> OtherWaiters {
+        let mut others = OtherWaiters::default();
+        for reply in self.responses.iter().flatten().flatten() {
+            if let Reply::Released { listeners, waiters } = reply {
+                others.listeners = others.listeners.max(*listeners);
+                if waiters.len() > others.listed.len() {
+                    others.listed.clone_from(waiters);
+                }
+            }
+        }
+        others
     }
 }
 
@@ -184,15 +196,15 @@ impl Recipient for Round {
             return;
         }
         let on_decided = state.on_decided.take();
-        let listeners = state.max_listeners();
+        let on_decided = on_decided.map(|on_decided| (on_decided, state.other_waiters()));
         let is_awaited = |(until, _): &(WaitUntil, Waker)| state.has_reached(*until);
         let is_due = state.waiter.as_ref().is_some_and(is_awaited);
         let waiter = state.waiter.take_if(|_| is_due);
         // Unlock before calling the callback and the waker, because their code may lock this round
         // again.
         drop(state);
-        if let Some(on_decided) = on_decided {
-            on_decided(listeners);
+        if let Some((on_decided, others)) = on_decided {
+            on_decided(others);
         }
         if let Some((_, waker)) = waiter {
             waker.wake();

@@ -11,14 +11,14 @@ use crate::error::{Cause, NodeFailure, RESTART_GUARD_OFF_SETTING, hint_for_tests
 use crate::key_cache::KeyCache;
 use crate::lease::Lease;
 use crate::lease::renewals::Renewals;
-use crate::node::{Peers, Request};
+use crate::node::Peers;
 use crate::protocol::fencing::{FencingToken, MAX_TOKEN};
 use crate::protocol::limits::Access;
 use crate::protocol::lock_value::new_lock_value;
 use crate::protocol::resource::Claim;
+use crate::protocol::waiters::Place;
 use crate::queue::{ATTEMPT_PERMIT_TIMEOUT, FirstReaders, Keys, WaitQueue};
 use crate::round::nodes::Nodes;
-use crate::round::{OnDecided, Round};
 
 /// Without this limit, a burst of attempts can delay every response past its timeout. That
 /// sometimes happened with 1,024 concurrent attempts on two cores.
@@ -96,12 +96,25 @@ impl Shared {
     /// Creates a claim on `keys` with a unique value. The value starts with `owner`, or by default
     /// with the manager's owner label.
     pub(crate) fn new_claim(&self, keys: &Keys, access: Access, owner: Option<&str>) -> Arc<Claim> {
+        self.new_claim_with_place(keys, access, owner, None)
+    }
+
+    /// Like [`new_claim`](Self::new_claim), but with a `place` in the lists of waiters.
+    pub(crate) fn new_claim_with_place(
+        &self,
+        keys: &Keys,
+        access: Access,
+        owner: Option<&str>,
+        place: Option<Place>,
+    ) -> Arc<Claim> {
         let value = new_lock_value(
             owner.unwrap_or(&self.owner),
             self.nodes.rng.lock_value_bytes(),
         );
         let life = self.nodes.limits.long_counter_ttl();
-        let claim = Claim::new(Arc::clone(keys), value).remembered_for(life);
+        let claim = Claim::new(Arc::clone(keys), value)
+            .remembered_for(life)
+            .with_place(place);
         Arc::new(match access {
             Access::Exclusive => claim,
             Access::Shared => claim.shared(),
@@ -163,33 +176,13 @@ impl Shared {
                 .update(key, |seen| seen.max(Some(token)));
         });
     }
-
-    /// Sends a release for `claim` to every node. If `keep` is not zero, the keys expire after that
-    /// time instead of being deleted. The release is retried for `max_ttl` or `prolonged`,
-    /// whichever is longer, because `hold_at_least` may have given the keys that long to live.
-    /// Returns immediately, and does not need a runtime.
-    pub(crate) fn send_release(
-        &self,
-        claim: &Arc<Claim>,
-        keep: Duration,
-        prolonged: Duration,
-        on_decided: OnDecided,
-    ) -> Arc<Round> {
-        self.nodes.start_round_with_callback(Some(on_decided), |_| {
-            Some(Request::Release {
-                claim: Arc::clone(claim),
-                notify: true,
-                keep,
-                ttl: self.nodes.limits.max_ttl.max(prolonged),
-            })
-        })
-    }
 }
 
 impl Drop for Shared {
     /// Waits for the nodes to respond to pending releases, so that a program that exits now leaves
     /// no keys behind.
     fn drop(&mut self) {
+        self.queue.end_kept_turns();
         self.renewals.close();
         self.nodes.block_until_releases_delivered();
     }

@@ -7,6 +7,7 @@ pub(crate) mod counters;
 pub(crate) mod crontab;
 pub(crate) mod full_node;
 pub(crate) mod jobs;
+pub(crate) mod list_agreement;
 pub(crate) mod logins;
 pub(crate) mod logs;
 pub(crate) mod managed;

@@ -10,6 +10,7 @@ const LUA: &[&str] = &[
     "redlock/benches/contender/plain.lua",
     "redlock/src/node/redis/lock.lua",
     "redlock/src/node/redis/shard.lua",
+    "redlock/src/node/redis/waiters.lua",
     "stock/src/cache/put.lua",
     "stock/src/redis_owner",
     "stock/src/repository/resident",

@@ -13,7 +13,7 @@ pub(crate) struct Options {
     /// with its violations. From 1000000 on, managers have different settings and nodes have wrong
     /// clocks. From 2000000 on, counters expire and managers have wrong clocks. From 3000000 on,
     /// rivals race for a free lock. From 4000000 on, they compete next to sick nodes. From 5000000
-    /// on, running nodes lose keys.
+    /// on, running nodes lose keys. From 6000000 on, managers take turns with one name.
     #[arg(long, value_name = "N")]
     seed: String,
     /// The bug to plant: `quorum-over-granted`, `validity-from-reply`, `heal-before-quorum`,
@@ -22,8 +22,8 @@ pub(crate) struct Options {
     /// `writers-leave-no-mark` or `restart-guard-off`. From seed 2000000 on also
     /// `timer-leaves-floor`, `counter-hides-floor`, `counter-ends-before-timer`,
     /// `short-counter-above-mark` and `clock-ahead-raises-mark`. From seed 3000000 on also
-    /// `ties-in-step` and `ties-not-retried`, from 4000000 on `splits-wait-in-full`, and from
-    /// 5000000 on `marker-not-carried`.
+    /// `ties-in-step` and `ties-not-retried`, from 4000000 on `splits-wait-in-full`, from
+    /// 5000000 on `marker-not-carried`, and from 6000000 on `ranks-ignore-arrival`.
     #[arg(long, value_name = "NAME")]
     bug: Option<String>,
 }

@@ -12,7 +12,7 @@ use super::errors::outcome_label;
 use super::guard::Guard;
 use super::settings::{RequestSettings, RetryPolicy};
 use super::trying::{FailedChoice, retry_ties};
-use super::waiting::wait_for_any_choice;
+use super::waiting::{guard_for_handed_over_lease, wait_for_any_choice};
 use super::{RequestedNames, any};
 use crate::clock::Moment;
 use crate::error::LockError;
@@ -67,6 +67,7 @@ async fn acquire_all(
     let choice = AttemptContext::new(shared, label, &keys, settings, start);
     match settings.retry_policy {
         RetryPolicy::TiesOnly { max_retries } => {
+            shared.queue.end_kept_turns_on(&keys);
             let plan = AttemptPlan::WITHOUT_WAITING;
             let tried = match choice.attempt_without_queueing(plan).await {
                 Ok(guard) => return Ok(guard),
@@ -76,6 +77,14 @@ async fn acquire_all(
             Box::pin(retry_ties(tried, max_retries)).await
         }
         RetryPolicy::Wait(wait) => {
+            // Box this rare case, so that it does not enlarge the future of every request.
+            if let Some(lease) = shared
+                .queue
+                .continue_kept_turn(&keys, settings.options, start)
+                && let Some(guard) = Box::pin(guard_for_handed_over_lease(&choice, lease)).await
+            {
+                return Ok(guard);
+            }
             wait_for_any_choice(slice::from_ref(&choice), label, start, wait).await
         }
     }

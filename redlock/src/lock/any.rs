@@ -35,6 +35,9 @@ pub(super) async fn acquire(
     start: Moment,
 ) -> Result<Guard, LockError> {
     let mut names = validate_alternatives(names, &shared.prefix)?;
+    for name in &names {
+        shared.queue.end_kept_turns_on(&name.keys);
+    }
     // Start at a random name, so that concurrent clients rarely ask for the same one.
     let first = shared
         .nodes

@@ -25,7 +25,8 @@ use crate::protocol::limits::{Access, CONNECT_GRACE_PERIOD, LockOptions, TtlProb
 use crate::protocol::lock_value::{SHARED_LOCK_PREFIX, is_from_this_crate};
 use crate::protocol::quorum::{VoteOutcome, value_on_quorum};
 use crate::protocol::resource::Claim;
-use crate::queue::{Keys, RetryHints};
+use crate::protocol::waiters::{Place, Rank, WaiterKind, is_reservation};
+use crate::queue::{Asking, Keys, RetryHints};
 use crate::round::tie::Tie;
 use crate::round::{Round, RoundSnapshot, WaitUntil};
 use crate::shared::Shared;
@@ -56,6 +57,8 @@ pub(super) struct AttemptPlan {
     max_connect_time: Duration,
     /// Whether other processes want the lock.
     pub(super) is_contended: bool,
+    /// The rank in the nodes' lists of waiters, or `None` if the attempt ignores them.
+    rank: Option<Rank>,
     /// Whether the request does not wait. Unless this attempt ends in a tie, its error then goes
     /// straight to the caller.
     pub(super) is_non_waiting: bool,
@@ -68,6 +71,7 @@ impl AttemptPlan {
         time_left: None,
         max_connect_time: CONNECT_GRACE_PERIOD,
         is_contended: false,
+        rank: None,
         is_non_waiting: true,
     };
 
@@ -82,16 +86,16 @@ impl AttemptPlan {
     /// in the queue, the attempt reserves tokens for them too.
     pub(super) fn for_waiter(
         options: LockOptions,
-        has_followers: bool,
-        is_contended: bool,
+        asking: Asking,
         time_left: Option<Duration>,
     ) -> Self {
         let can_hand_over = options.access == Access::Exclusive && !options.has_own_owner;
         Self {
-            tokens: TokenRange::size_to_reserve(has_followers && can_hand_over),
+            tokens: TokenRange::size_to_reserve(asking.has_followers && can_hand_over),
             time_left,
             max_connect_time: time_left.unwrap_or(CONNECT_GRACE_PERIOD),
-            is_contended,
+            is_contended: asking.is_contended,
+            rank: asking.rank,
             is_non_waiting: false,
         }
     }
@@ -110,6 +114,8 @@ pub(super) struct AttemptFailure {
     pub(super) is_lasting: bool,
     /// Whether the attempt found readers holding the lock.
     pub(super) is_blocked_by_readers: bool,
+    /// Whether a node had reserved the free lock for an older waiter.
+    has_met_reservation: bool,
     decision: SplitDecision,
 }
 
@@ -131,6 +137,7 @@ impl AttemptFailure {
             retry_hints: RetryHints::default(),
             is_lasting,
             is_blocked_by_readers: false,
+            has_met_reservation: false,
             decision: SplitDecision::WaitInFull,
         }
     }
@@ -142,18 +149,24 @@ impl AttemptFailure {
         decision: SplitDecision,
     ) -> Self {
         let holders = || snapshot.holders().map(|(holder, _)| holder);
+        let reservations = snapshot
+            .holders()
+            .filter(|(holder, _)| is_reservation(holder));
+        let reserved_for = reservations.filter_map(|(_, left)| left).min();
+        let free_in = error.retry_after().into_iter().chain(reserved_for).min();
         let retry_hints = RetryHints {
-            free_in: error.retry_after().filter(|_| error.is_contended()),
+            free_in: free_in.filter(|_| error.is_contended()),
             tie,
             expects_notice: value_on_quorum(holders(), snapshot.responses.len())
-                .is_some_and(is_from_this_crate),
-            holder: holders().next().map(<[u8]>::to_vec),
+                .is_some_and(|holder| is_from_this_crate(holder) || is_reservation(holder)),
+            holder: holders().find(|it| !is_reservation(it)).map(<[u8]>::to_vec),
         };
         Self {
             error,
             retry_hints,
             is_lasting: snapshot.is_lasting_failure(),
             is_blocked_by_readers: holders().any(|holder| holder == SHARED_LOCK_PREFIX.as_bytes()),
+            has_met_reservation: reserved_for.is_some(),
             decision,
         }
     }
@@ -207,6 +220,20 @@ impl<'a> AttemptContext<'a> {
         outcome
     }
 
+    /// Returns the place with which an attempt lines up, if its `plan` has a rank.
+    fn place(&self, plan: AttemptPlan) -> Option<Place> {
+        let kind = match self.options.access {
+            Access::Shared => WaiterKind::Reader,
+            Access::Exclusive if plan.tokens > 1 => WaiterKind::Loop,
+            Access::Exclusive => WaiterKind::Writer,
+        };
+        Some(Place::new(
+            plan.rank?,
+            kind,
+            self.shared.nodes.quorum_round_trip(),
+        ))
+    }
+
     async fn attempt_new_claim(&self, plan: AttemptPlan) -> Result<Guard, AttemptFailure> {
         let Self {
             shared,
@@ -217,7 +244,7 @@ impl<'a> AttemptContext<'a> {
         // Read the clock before sending anything. The lease counts from this moment, so it ends
         // before the keys expire on the nodes.
         let start = shared.nodes.clock.now();
-        let claim = shared.new_claim(keys, options.access, self.owner);
+        let claim = shared.new_claim_with_place(keys, options.access, self.owner, self.place(plan));
         debug_assert!(
             plan.tokens == 1 || !claim.is_shared(),
             "readers reserve no tokens to hand over"

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use crate::background;
 use crate::error::{LossReason, ReleaseError};
 use crate::lease::Lease;
-use crate::metrics;
+use crate::queue::ReleaseOptions;
 use crate::round::Round;
 use crate::round::nodes::HungNodes;
 use crate::shared::Shared;
@@ -25,7 +25,9 @@ use crate::shared::Shared;
 /// request. To wait for a quorum and get the result, call [`release`](Self::release).
 ///
 /// If another task in this process is waiting for the same keys with the same ttl, the lease may be
-/// handed over to it instead. That task gets the next token without a request to the nodes.
+/// handed over to it instead. That task gets the next token without a request to the nodes. A loop
+/// that drops its guard and at once asks again can take the lease over in the same way, if it
+/// competes with such loops in other processes. Its last guard is then released about 2 ms late.
 ///
 /// The guard dereferences to a [`Lease`], whose methods let you read the fencing token, check the
 /// validity and extend the lease. Work that continues after [`is_valid`](Lease::is_valid) turns
@@ -60,6 +62,8 @@ pub struct Guard {
 enum ReleaseMode {
     /// Release the lease, but keep the keys for whatever remains of `hold_at_least`.
     Normal,
+    /// Like `Normal`, but the claim may stay for a moment if a loop is about to ask again.
+    Dropped,
     /// Like `Normal`, but also send a message on the channel once the release round is decided. If
     /// no release is sent, the channel is closed instead.
     Awaited(mpsc::Sender<()>),
@@ -191,28 +195,25 @@ impl Guard {
             return released.map(|()| None);
         }
         let left = lease.remaining_min_hold();
-        let can_follow = released.is_ok() && left.is_zero();
-        let Some(release) = shared
-            .queue
-            .hand_over_or_track_release(lease, can_follow, now)
-        else {
-            metrics::increment_counter("redlock_handovers_total", None, 1);
+        let can_hand_over = released.is_ok() && left.is_zero();
+        let may_keep_turn =
+            matches!(mode, ReleaseMode::Dropped) && can_hand_over && lease.was_contended();
+        if may_keep_turn && shared.queue.keep_turn(lease, now) {
             return Ok(None);
+        }
+        let (keep, decided) = match mode {
+            ReleaseMode::Normal | ReleaseMode::Dropped => (left, None),
+            ReleaseMode::Awaited(decided) => (left, Some(decided)),
+            ReleaseMode::Abandoned => (Duration::ZERO, None),
         };
-        let keep = match mode {
-            ReleaseMode::Normal | ReleaseMode::Awaited(_) => left,
-            ReleaseMode::Abandoned => Duration::ZERO,
+        let options = ReleaseOptions {
+            can_hand_over,
+            keep,
+            prolonged: left - keep,
+            decided,
         };
-        let queue = Arc::clone(&shared.queue);
-        let keys = Arc::clone(lease.claim().keys());
-        let on_decided = Box::new(move |listeners| {
-            queue.on_release_decided(&keys, release, listeners);
-            if let ReleaseMode::Awaited(decided) = mode {
-                let _ = decided.send(());
-            }
-        });
-        let round = shared.send_release(lease.claim(), keep, left - keep, on_decided);
-        released.map(|()| Some(round))
+        let round = shared.queue.hand_over_or_release(lease, options, now);
+        released.map(|()| round)
     }
 }
 
@@ -237,7 +238,7 @@ impl Drop for Guard {
             let _ = self.end_lease(ReleaseMode::Awaited(decided));
             let _ = decision.recv_timeout(self.shared.nodes.slowest_node_timeout());
         } else {
-            let _ = self.end_lease(ReleaseMode::Normal);
+            let _ = self.end_lease(ReleaseMode::Dropped);
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::lease::Lease;
 use crate::node::Request;
 use crate::protocol::limits::Access;
 use crate::protocol::resource::{Claim, waiting_writer_keys};
-use crate::queue::{Keys, Tickets, Turn};
+use crate::queue::{Asking, Keys, Tickets, Turn};
 use crate::shared::Shared;
 
 /// How long a [`WriterMark`] lasts. A waiting writer retries about once a second, and refreshes its
@@ -39,7 +39,7 @@ pub(super) async fn wait_for_any_choice(
         && options.access == Access::Exclusive
         && let Some(fast_path) = shared.queue.start_fast_path(choice.keys, start)
     {
-        let plan = AttemptPlan::for_waiter(options, false, fast_path.is_contended, wait);
+        let plan = AttemptPlan::for_waiter(options, Asking::default(), wait);
         match choice.attempt(plan).await {
             Ok(guard) => {
                 fast_path.record_win(&guard);
@@ -57,7 +57,7 @@ pub(super) async fn wait_for_any_choice(
             choices,
             marks: BTreeMap::new(),
             ties: BTreeMap::new(),
-            tickets: Tickets::new(&shared.queue, keys, options, until),
+            tickets: Tickets::new(&shared.queue, keys, options, start, until),
             last_error: None,
         };
         if let Some(failed_fast_path) = failed_fast_path {
@@ -96,15 +96,9 @@ impl WaitingTask<'_> {
             let mut choice = self.choices[number];
             choice.history = self.ties.get(&number);
             let plan = match turn {
-                Turn::Ask {
-                    has_followers,
-                    is_contended,
-                } => AttemptPlan::for_waiter(
-                    choice.options,
-                    has_followers,
-                    is_contended,
-                    self.tickets.time_left(),
-                ),
+                Turn::Ask(asking) => {
+                    AttemptPlan::for_waiter(choice.options, asking, self.tickets.time_left())
+                }
                 Turn::Take(lease) => match guard_for_handed_over_lease(&choice, lease).await {
                     Some(guard) => return Ok(self.record_win(number, guard)),
                     None => continue,
@@ -119,15 +113,15 @@ impl WaitingTask<'_> {
         Err(timeout_error(self.shared, label, start, cause))
     }
 
-    /// Returns one more turn if an attempt has given up, so that a short wait does not fail where a
-    /// wait of zero would succeed.
+    /// Returns one more turn if an attempt has given up or given way, so that a short wait does not
+    /// fail where a wait of zero would succeed.
     fn turn_after_giving_up(&self) -> Option<(usize, Turn)> {
         let (&number, _) = self.ties.iter().find(|(_, ties)| ties.needs_retry())?;
-        let turn = Turn::Ask {
-            has_followers: false,
+        let asking = Asking {
             is_contended: true,
+            ..Asking::default()
         };
-        Some((number, turn))
+        Some((number, Turn::Ask(asking)))
     }
 
     /// Records a failed attempt on the choice at index `number`. Returns the attempt's error if
@@ -231,7 +225,10 @@ impl Drop for WriterMark<'_> {
 
 /// Wraps a `lease` that was handed over in a guard. Returns `None` if too little of the lease is
 /// left and it cannot be extended.
-async fn guard_for_handed_over_lease(choice: &AttemptContext<'_>, lease: Lease) -> Option<Guard> {
+pub(super) async fn guard_for_handed_over_lease(
+    choice: &AttemptContext<'_>,
+    lease: Lease,
+) -> Option<Guard> {
     let guard = Guard::new(choice.shared, lease);
     let ttl = choice.options.ttl;
     // Extend the lease if half of its ttl or less is left, so that the new holder has time for its

@@ -12,6 +12,9 @@ impl Redlock {
     /// By default, the request gives up after about 16 seconds. Use [`wait`](LockRequest::wait) to
     /// change the limit, or `wait(None)` to wait until the lock is free.
     ///
+    /// Waiting tasks and processes get the lock in the order of their arrival, with the exceptions
+    /// that [the safety page](crate::safety#the-order-of-waiters) lists.
+    ///
     /// The nodes keep a small token counter for each name, usually for a minute after its lease
     /// ends. See [`remember_tokens`](crate::Builder::remember_tokens) for details.
     ///

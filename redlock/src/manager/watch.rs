@@ -1,7 +1,7 @@
 //! Follows the holder of a lock.
 //!
 //! A watch polls instead of subscribing, because a holder counts every subscriber as a waiting
-//! process and would pause to give it a turn.
+//! process and could pause to give it a turn.
 
 use std::fmt;
 use std::mem::discriminant;

@@ -7,6 +7,7 @@ use crate::failpoint::planted;
 use crate::node::{Marker, NodeInfo, ShardReport};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::Claim;
+use crate::protocol::waiters::Place;
 
 /// A request to a node. If claims are [shared](Claim::is_shared), any number of them can hold a key
 /// together.
@@ -17,6 +18,9 @@ pub enum Request {
     /// raise their counters to a common number that is at least `proposal`, and at least `span`
     /// above each counter. That number is the top of a range of tokens that no other client will
     /// get.
+    ///
+    /// A claim with a [place](Claim::place) is also refused if an older waiter is listed, and a
+    /// refusal lists it.
     Acquire {
         /// Keys and value.
         claim: Arc<Claim>,
@@ -55,6 +59,9 @@ pub enum Request {
         token: FencingToken,
     },
     /// Delete every key that holds the claim's value, or let it expire.
+    ///
+    /// If the claim has a [place](Claim::place), a release that notifies gives it up, and a quiet
+    /// one restores it.
     Release {
         /// Keys and value.
         claim: Arc<Claim>,
@@ -93,7 +100,7 @@ pub enum Reply {
         /// The new value of the counters, which is the top of the token range.
         token: FencingToken,
     },
-    /// The reply to `Acquire` when another client holds one of the keys.
+    /// The reply to `Acquire` when another client holds one of the keys, or has reserved it.
     Held {
         /// The holder's value.
         value: Vec<u8>,
@@ -111,6 +118,8 @@ pub enum Reply {
         /// How many other processes are subscribed to releases of the key on this node. With
         /// several keys, this is the largest such number.
         listeners: usize,
+        /// The list of waiters, if the claim has a place. With several keys, this is the longest.
+        waiters: Vec<Place>,
     },
     /// The reply to `Inspect`, with one state per key in the order requested.
     Keys(Vec<KeyState>),
@@ -135,6 +144,14 @@ pub enum KeyState {
         /// The key's remaining time to live, or `None` if it never expires.
         remaining: Option<Duration>,
     },
+}
+
+impl Reply {
+    /// The reply to a release for which no other process waits.
+    pub const RELEASED: Self = Self::Released {
+        listeners: 0,
+        waiters: Vec::new(),
+    };
 }
 
 impl Request {
@@ -203,6 +220,15 @@ impl Request {
             | Self::Heal { claim, .. }
             | Self::Release { claim, .. } => Some(claim),
             Self::Inspect { .. } | Self::Info { .. } | Self::CheckMarker { .. } => None,
+        }
+    }
+
+    /// Returns the place of the request's claim, if the request uses the lists of waiters.
+    #[cfg(any(feature = "redis", feature = "sim"))]
+    pub(crate) fn place(&self) -> Option<Place> {
+        match self {
+            Self::Acquire { claim, .. } | Self::Release { claim, .. } => claim.place(),
+            _ => None,
         }
     }
 

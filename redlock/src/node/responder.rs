@@ -92,6 +92,6 @@ impl fmt::Debug for Responder {
     }
 }
 
-/// A callback for one node's release notices, which receives the value of each released lock.
+/// A callback for one node's release notices, which receives the text of each notice.
 /// `None` means that the subscription has just started, so an earlier release may have been missed.
 pub type Subscriber = Arc<dyn Fn(Option<&[u8]>) + Send + Sync>;

@@ -10,6 +10,7 @@ mod network;
 mod server;
 mod sharing;
 mod transport;
+mod waiters;
 
 use std::fmt;
 use std::sync::{Arc, Weak};
@@ -29,6 +30,7 @@ use crate::node::connection::Connection;
 use crate::node::eligibility::Eligibility;
 use crate::node::{Node, NodeStatus, Peers, Reply, Request, Responder, Response, Subscriber};
 use crate::protocol::fencing::FencingToken;
+use crate::protocol::waiters::Place;
 
 /// A simulated lock node that runs in your process. Clones are handles to the same node.
 ///
@@ -147,6 +149,28 @@ impl SimNode {
     #[must_use]
     pub fn counters(&self) -> usize {
         self.server.lock().count_counters()
+    }
+
+    /// Returns the list of waiters for the lock `key`, and the time until it expires.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn waiters(&self, key: &str) -> Option<(Vec<Place>, Duration)> {
+        let mut server = self.server.lock();
+        let now = server.expire_keys();
+        let (places, expires) = server.waiters.lists.get(key)?;
+        Some((places.clone(), *expires - now))
+    }
+
+    /// Drops all lists of waiters.
+    #[doc(hidden)]
+    pub fn lose_waiters(&self) {
+        self.server.lock().waiters.lists.clear();
+    }
+
+    /// Sets whether every command that would change a list of waiters fails.
+    #[doc(hidden)]
+    pub fn reject_writes_to_lists(&self, rejects: bool) {
+        self.server.lock().waiters.rejects_writes = rejects;
     }
 
     /// Drops all counters and the timer, and sets the floor and the high-water mark.

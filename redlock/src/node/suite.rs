@@ -178,7 +178,7 @@ impl Suite {
             .await;
         self.expect_reply(
             release_request(&claim),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -196,7 +196,7 @@ impl Suite {
         );
         self.expect_reply(
             release_request(&first),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -204,7 +204,7 @@ impl Suite {
             .await;
         self.expect_reply(
             release_request(&second),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -238,7 +238,7 @@ impl Suite {
         );
         self.expect_reply(
             release_request(&holder),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -252,7 +252,7 @@ impl Suite {
         .await;
         self.expect_reply(
             release_request(&wanting),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "all held keys are released",
         )
         .await;
@@ -283,7 +283,7 @@ impl Suite {
         .await;
         self.expect_reply(
             release_request(&holder),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -307,7 +307,7 @@ impl Suite {
         assert!(left > short, "an extend never shortens: {left:?}");
         self.expect_reply(
             release_request(&holder),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -338,7 +338,7 @@ impl Suite {
         .await;
         self.expect_reply(
             release_request(&holder),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -368,12 +368,8 @@ impl Suite {
         )
         .await;
         for time in [TTL / 3, TTL] {
-            self.expect_reply(
-                keep(&holder, time),
-                Reply::Released { listeners: 0 },
-                "the holder releases",
-            )
-            .await;
+            self.expect_reply(keep(&holder, time), Reply::RELEASED, "the holder releases")
+                .await;
             let left = self.remaining_ttl(&keys).await;
             assert!(
                 left.is_some_and(|left| left <= TTL / 3),
@@ -386,7 +382,7 @@ impl Suite {
         );
         self.expect_reply(
             release_request(&holder),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -427,7 +423,7 @@ impl Suite {
         }
         self.expect_reply(
             release_request(&holder),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "inspecting does not release",
         )
         .await;
@@ -469,7 +465,7 @@ impl Suite {
             token: shorter,
         };
         self.expect_reply(raise, Reply::Done, rule).await;
-        let released = Reply::Released { listeners: 0 };
+        let released = Reply::RELEASED;
         self.expect_reply(release_request(&holder), released, "the holder releases")
             .await;
         let mut last = token_above(FUTURE_TOKEN, 10_000);
@@ -489,7 +485,7 @@ impl Suite {
             );
             self.expect_reply(
                 release_request(&claim),
-                Reply::Released { listeners: 0 },
+                Reply::RELEASED,
                 "the holder releases",
             )
             .await;
@@ -531,7 +527,7 @@ impl Suite {
         .await;
         self.expect_reply(
             release_request(&holder),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -551,7 +547,7 @@ impl Suite {
         );
         self.expect_reply(
             release_request(&other),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -583,7 +579,7 @@ impl Suite {
         .await;
         self.expect_reply(
             release_request(&other),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -599,7 +595,7 @@ impl Suite {
         .await;
         self.expect_reply(
             release_request(&healed),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -613,7 +609,7 @@ impl Suite {
         );
         self.expect_reply(
             release_request(&other),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the holder releases",
         )
         .await;
@@ -646,11 +642,7 @@ impl Suite {
                 "requests keep their order: {granted:?}"
             );
             let released = Self::with_timeout(released).await;
-            assert_eq!(
-                released,
-                Ok(Reply::Released { listeners: 0 }),
-                "requests keep their order"
-            );
+            assert_eq!(released, Ok(Reply::RELEASED), "requests keep their order");
         }
     }
 
@@ -704,7 +696,7 @@ impl Suite {
         .await;
         self.expect_reply(
             release_request(&second),
-            Reply::Released { listeners: 0 },
+            Reply::RELEASED,
             "the new holder of an expired key can release it",
         )
         .await;

@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as URL_SAFE_NO_PAD;
 
 use crate::protocol::truncation::{truncate_for_message, truncate_with_reported_length};
+use crate::protocol::waiters::is_reservation;
 
 /// The start of a shared lock's value, which is followed by the list of readers.
 pub(crate) const SHARED_LOCK_PREFIX: &str = "redlock:shared";
@@ -102,7 +103,9 @@ pub(crate) fn is_from_this_crate(value: &[u8]) -> bool {
 /// such as a cache entry. No lease lasts longer than `max_ttl`, and only this crate's locks outlive
 /// their leases. Messages must not show such a value.
 pub(crate) fn may_be_data(value: &[u8], remaining: Option<Duration>, max_ttl: Duration) -> bool {
-    let is_ours = is_from_this_crate(value) || value.starts_with(SHARED_LOCK_PREFIX.as_bytes());
+    let is_ours = is_from_this_crate(value)
+        || is_reservation(value)
+        || value.starts_with(SHARED_LOCK_PREFIX.as_bytes());
     remaining.is_none_or(|remaining| remaining > max_ttl && !is_ours)
 }
 

@@ -12,6 +12,7 @@ use crate::protocol::fencing::{COUNTER_KEY_PREFIX, companion_key, counter_key};
 use crate::protocol::limits::DEFAULT_REMEMBER_TOKENS;
 use crate::protocol::lock_value::{SHARED_LOCK_PREFIX, SHARED_PREFIX_ESCAPE};
 use crate::protocol::truncation::{MAX_NAME_BYTES_IN_MESSAGES, truncate_for_message};
+use crate::protocol::waiters::{LIST_KEY_PREFIX, Place};
 
 pub(crate) const MAX_NAME_BYTES: usize = 1024;
 /// The number of keys is limited because a single script touches them all, and the node serves no
@@ -20,9 +21,13 @@ pub(crate) const MAX_KEYS_PER_RESOURCE: usize = 1024;
 /// The key that holds the longest `max_ttl` of any client.
 pub(crate) const MAX_TTL_KEY: &str = "redlock:max_ttl";
 /// The prefixes of the crate's other internal keys: fencing counters, the marks of writers that
-/// wait for a shared lock, and the markers of shards.
-const RESERVED_KEY_PREFIXES: [&str; 3] =
-    [COUNTER_KEY_PREFIX, "redlock:wanted:", "redlock:marker:{"];
+/// wait for a shared lock, the lists of waiters, and the markers of shards.
+const RESERVED_KEY_PREFIXES: [&str; 4] = [
+    COUNTER_KEY_PREFIX,
+    "redlock:wanted:",
+    LIST_KEY_PREFIX,
+    "redlock:marker:{",
+];
 /// The maximum number of reader claims on one lock key.
 ///
 /// NOTE: `lock.lua` has its own copy of this value and of the next one.
@@ -39,10 +44,10 @@ pub(crate) fn reserved_key_error(key: &str) -> Option<String> {
             .iter()
             .any(|start| key.starts_with(start));
     is_own.then(|| {
-        let [fence, wanted, marker] = RESERVED_KEY_PREFIXES;
+        let [fence, wanted, waiters, marker] = RESERVED_KEY_PREFIXES;
         format!(
-            "`{MAX_TTL_KEY}`, `{fence}…`, `{wanted}…` and `{marker}…` hold fencing tokens and \
-             settings, and cannot be locked"
+            "`{MAX_TTL_KEY}`, `{fence}…`, `{wanted}…`, `{waiters}…` and `{marker}…` hold \
+             fencing tokens and settings, and cannot be locked"
         )
     })
 }
@@ -226,6 +231,7 @@ pub struct Claim {
     remember: Duration,
     /// The keys of waiting writers' marks. Empty unless this is a reader's claim.
     marks: Box<[String]>,
+    place: Option<Place>,
 }
 
 impl Claim {
@@ -244,6 +250,7 @@ impl Claim {
             value,
             remember: DEFAULT_REMEMBER_TOKENS,
             marks: Box::default(),
+            place: None,
         }
     }
 
@@ -266,6 +273,18 @@ impl Claim {
     /// readers while such a mark exists. The list is empty unless this is a reader's claim.
     pub fn marks(&self) -> &[String] {
         &self.marks
+    }
+
+    /// Gives the claim a `place` in the lists of waiters. Its acquire then waits for its turn, and
+    /// its release calls the next waiter.
+    #[must_use]
+    pub fn with_place(self, place: Option<Place>) -> Self {
+        Self { place, ..self }
+    }
+
+    /// Returns the claim's place in the lists of waiters, or `None` if it ignores them.
+    pub fn place(&self) -> Option<Place> {
+        self.place
     }
 
     /// Sets how long the fencing counters live after their last use. The default is 24 hours.
@@ -353,7 +372,7 @@ mod tests {
 
     #[test]
     fn a_lock_name_that_collides_with_an_internal_key_is_rejected() {
-        for own in ["fence:{x}", "wanted:x", "max_ttl"] {
+        for own in ["fence:{x}", "wanted:x", "waiters:{x}", "max_ttl"] {
             assert!(
                 rejection(format!("redlock:{own}"), "").contains("fencing tokens"),
                 "{own}"

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::fairness_without_notices::max_waiter_poll_interval;
+use super::pauses::max_waiter_poll_interval;
 use crate::clock::Moment;
 use crate::failpoint::planted;
 use crate::rng::Rng;
@@ -14,7 +14,7 @@ const MAX_UNSUBSCRIBED_PAUSE: Duration = Duration::from_millis(100);
 /// other Redlock clients do not publish their releases.
 const MAX_SUBSCRIBED_PAUSE: Duration = Duration::from_secs(1);
 /// Shortest pause: about the round trip that another client needs to finish its attempt.
-const MIN_PAUSE: Duration = Duration::from_millis(2);
+pub(super) const MIN_PAUSE: Duration = Duration::from_millis(2);
 
 /// Whether the nodes notify a waiting task when the lock is released.
 #[derive(Clone, Copy)]
@@ -37,7 +37,7 @@ pub(crate) struct RetryHints {
     /// Whether the holder's release will wake the task. Other Redlock clients send no notice, and
     /// neither does a client that has won only a minority of the nodes.
     pub(crate) expects_notice: bool,
-    /// The value that holds the lock, on the first node that reports one.
+    /// The value that holds the lock, on the first node that reports one that is no reservation.
     pub(crate) holder: Option<Vec<u8>>,
 }
 
@@ -50,6 +50,8 @@ pub(super) struct Backoff {
     holder: Option<(Vec<u8>, Moment)>,
     /// How many attempts in a row have ended in a tie.
     ties: u32,
+    /// How many attempts have failed since the lock was last known to have a real holder.
+    collisions: u32,
 }
 
 impl Default for Backoff {
@@ -58,6 +60,7 @@ impl Default for Backoff {
             max_pause: MIN_PAUSE,
             holder: None,
             ties: 0,
+            collisions: 0,
         }
     }
 }
@@ -71,6 +74,7 @@ impl Backoff {
         now: Moment,
         rng: &Rng,
     ) -> Duration {
+        self.collisions = self.collisions.saturating_add(1);
         if let Some(tie) = retry_hints.tie {
             if planted("ties-in-step") {
                 return rng.duration_between(MIN_PAUSE, 3 * MIN_PAUSE);
@@ -78,6 +82,7 @@ impl Backoff {
             let pause = tie.pause_before_retry(self.ties, rng);
             *self = Self {
                 ties: self.ties.saturating_add(1),
+                collisions: self.collisions,
                 ..Self::default()
             };
             return pause;
@@ -92,16 +97,29 @@ impl Backoff {
         self.next_pause(retry_hints.free_in, notices, now, rng)
     }
 
-    /// Forgets the ties so far, because a rival has won since. Otherwise a task that keeps losing a
-    /// busy lock would end up pausing for a second, and as a writer keep readers out meanwhile.
-    pub(super) fn forget_ties(&mut self) {
-        self.ties = 0;
+    /// Goes back to the shortest pauses, because a rival has had the lock since. Otherwise a task
+    /// that keeps losing a busy lock would end up pausing for a second, and as a writer keep
+    /// readers out meanwhile.
+    pub(super) fn start_over(&mut self) {
+        *self = Self::default();
+    }
+
+    /// Returns how long to pause after a call that no release has caused. Failed attempts send such
+    /// calls, so without a pause that grows, rivals could keep waking each other into collisions.
+    pub(super) fn pause_after_call(&self, round_trip: Duration, rng: &Rng) -> Duration {
+        let round_trips = 2_u32.saturating_pow(self.collisions) - 1;
+        let longest = round_trip.saturating_mul(round_trips);
+        let longest = longest.min(MAX_SUBSCRIBED_PAUSE);
+        rng.duration_between(longest / 2, longest)
     }
 
     /// Records the holder's value that an attempt found, and when that value was first seen.
     fn record_holder(&mut self, holder: Option<Vec<u8>>, now: Moment) {
         if self.holder.as_ref().map(|(value, _)| value) != holder.as_ref() {
             self.holder = holder.map(|value| (value, now));
+        } else if holder.is_some() {
+            // A rival would have a new value for each attempt.
+            self.collisions = 0;
         }
     }
 

@@ -14,19 +14,17 @@ pub(crate) struct FastPathAttempt<'a> {
     keys: &'a Keys,
     /// The lease that the attempt has won.
     lease: Option<Lease>,
-    /// Whether another process has recently wanted the lock.
-    pub(crate) is_contended: bool,
 }
 
 impl WaitQueue {
     /// Lets a writer ask the nodes for `keys` without queueing. Returns `None` if this process is
-    /// already using the keys, or if it is another process's turn.
+    /// already using the keys, or if other processes want them.
     pub(crate) fn start_fast_path<'a>(
         &'a self,
         keys: &'a Keys,
         now: Moment,
     ) -> Option<FastPathAttempt<'a>> {
-        if self.fairness.other_turn_length(keys).is_some()
+        if self.contention.is_contended(keys, now)
             || self.pauses.remaining_pause(keys, now).is_some()
         {
             return None;
@@ -42,14 +40,12 @@ impl WaitQueue {
             queue: self,
             keys,
             lease: None,
-            is_contended: self.fairness.is_contended(keys, now),
         })
     }
 }
 
 impl FastPathAttempt<'_> {
     pub(crate) fn record_win(mut self, lease: &Lease) {
-        self.queue.fairness.record_win(self.keys);
         self.lease = Some(lease.clone());
     }
 }

@@ -4,15 +4,24 @@
 //! often leaves because it has got another name. If each task had its own schedule, every new first
 //! task would start again with the shortest pause.
 
-use super::backoff::Backoff;
-use super::fairness::YIELD_PERIOD;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::backoff::{Backoff, MIN_PAUSE};
 use crate::clock::Moment;
+use crate::rng::Rng;
 
 /// The schedule of attempts for one name.
 #[derive(Default)]
 pub(super) struct RetrySchedule {
     pub(super) expected: ExpectedLockState,
     pub(super) backoff: Backoff,
+    /// When the next attempt is due at the latest, by the notices since the last one began.
+    due_by_notice: Option<Moment>,
+    /// The nodes that have reported a release and called this process since then.
+    released_on: BTreeSet<usize>,
+    /// How long a quorum took to respond when the last attempt began.
+    round_trip: Duration,
 }
 
 /// The state in which this process expects its next attempt to find the lock.
@@ -37,10 +46,19 @@ impl RetrySchedule {
     pub(super) fn next_attempt_not_before(&self) -> Option<Moment> {
         match self.expected {
             ExpectedLockState::Free => None,
-            ExpectedLockState::Asked(at)
-            | ExpectedLockState::Taken(at)
-            | ExpectedLockState::Tied(at) => Some(at),
+            ExpectedLockState::Asked(at) => Some(at),
+            ExpectedLockState::Taken(at) | ExpectedLockState::Tied(at) => {
+                Some(self.due_by_notice.map_or(at, |due| due.min(at)))
+            }
         }
+    }
+
+    /// Records the start of an attempt that will have ended by `deadline`.
+    pub(super) fn start_attempt(&mut self, deadline: Moment, round_trip: Duration) {
+        self.expected = ExpectedLockState::Asked(deadline);
+        self.due_by_notice = None;
+        self.released_on.clear();
+        self.round_trip = round_trip.max(MIN_PAUSE);
     }
 
     /// Schedules the retry of a failed attempt. If a release notice came during the attempt, the
@@ -51,7 +69,7 @@ impl RetrySchedule {
         }
     }
 
-    /// Schedules the retry after a tie. Only a release can bring it forward. The start of a
+    /// Schedules the retry after a tie. Only a notice can bring it forward. The start of a
     /// subscription cannot, because that happens at the same moment for all rivals.
     pub(super) fn schedule_after_tie(&mut self, next_at: Moment) {
         if self.expected != ExpectedLockState::Free {
@@ -59,12 +77,9 @@ impl RetrySchedule {
         }
     }
 
-    /// Makes an attempt due now, because this process is next. Either another process has released
-    /// the name, or the subscription has just begun and may have missed a release.
-    pub(super) fn make_due_for_own_turn(&mut self, is_release: bool, now: Moment) {
-        if is_release {
-            self.expected = ExpectedLockState::Free;
-        } else if matches!(
+    /// Makes an attempt due now, because the subscription has just begun.
+    pub(super) fn make_due_unless_tied(&mut self, now: Moment) {
+        if matches!(
             self.expected,
             ExpectedLockState::Asked(_) | ExpectedLockState::Taken(_)
         ) {
@@ -72,19 +87,26 @@ impl RetrySchedule {
         }
     }
 
-    /// Postpones the next poll to `moment`, because another process has just begun its turn.
-    pub(super) fn postpone_until(&mut self, moment: Moment) {
-        if let ExpectedLockState::Taken(due_at) | ExpectedLockState::Tied(due_at) =
-            &mut self.expected
-        {
-            *due_at = moment.max(*due_at);
+    /// Records that the node at index `node` has reported a release, after which it is this
+    /// process's turn. An attempt could get ahead of that release on the other nodes, so it waits
+    /// for a `quorum` of them, but only briefly, because their lists may differ.
+    pub(super) fn record_release(&mut self, node: usize, quorum: usize, now: Moment) {
+        self.released_on.insert(node);
+        if self.released_on.len() >= quorum {
+            self.expected = ExpectedLockState::Free;
+        } else {
+            self.ask_no_later_than(now.after(self.round_trip));
         }
     }
 
-    /// Schedules a poll for a `lock_any` task after a release, when it is another process's turn.
-    /// That process may have acquired a different name in the meantime, which would leave this one
-    /// free.
-    pub(super) fn schedule_lock_any_poll(&mut self, now: Moment) {
-        self.expected = ExpectedLockState::Taken(now.after(YIELD_PERIOD));
+    /// Records that another process's attempt has called this one.
+    pub(super) fn record_call(&mut self, rng: &Rng, now: Moment) {
+        let pause = self.backoff.pause_after_call(self.round_trip, rng);
+        self.ask_no_later_than(now.after(pause));
+    }
+
+    /// Brings the next attempt forward to `moment`, even if the present one has yet to fail.
+    pub(super) fn ask_no_later_than(&mut self, moment: Moment) {
+        self.due_by_notice = Some(self.due_by_notice.map_or(moment, |due| due.min(moment)));
     }
 }

@@ -5,17 +5,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rand::RngExt as _;
 use tokio::sync::Notify;
 
-use super::backoff::{NoticeStatus, RetryHints};
-use super::fairness::YieldTimes;
+use super::backoff::RetryHints;
 use super::retry::{ExpectedLockState, RetrySchedule};
 use super::{Keys, ResourceQueue, WaitQueue, wake};
 use crate::clock::Moment;
 use crate::error::LockError;
+use crate::failpoint::planted;
 use crate::lease::Lease;
 use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::lock_value::owner_of;
+use crate::protocol::waiters::{MIN_RESERVATION, Rank};
 
 /// How often a waiting task checks whether it is its turn. These checks also show the tasks behind
 /// it that its future is still being polled.
@@ -46,6 +48,8 @@ pub(super) enum AttemptsLeft {
 /// One waiting task.
 pub(super) struct Waiter {
     pub(super) options: LockOptions,
+    /// When the task asked for the lock.
+    arrived_at: Moment,
     /// Wakes the task to take a lease, or to check its turn.
     pub(super) wake: Notify,
     /// The lease that was handed over.
@@ -61,9 +65,10 @@ pub(super) struct Waiter {
 }
 
 impl Waiter {
-    pub(super) fn new(options: LockOptions, names: usize, now: Moment) -> Self {
+    pub(super) fn new(options: LockOptions, names: usize, arrived_at: Moment, now: Moment) -> Self {
         Self {
             options,
+            arrived_at,
             wake: Notify::new(),
             lease: Mutex::default(),
             next_check_by: Mutex::new(now),
@@ -117,12 +122,43 @@ impl<'a> Ticket<'a> {
     /// Moves this task to the front of the queue, and records that its attempt will end by
     /// `deadline`.
     pub(super) fn move_to_front(&self, deadline: Moment) {
+        let round_trip = self.queue.nodes.quorum_round_trip();
         self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.get_or_insert_default();
             waiting.remove(&self.waiter);
             waiting.waiters.push_front(Arc::clone(&self.waiter));
-            waiting.retry.expected = ExpectedLockState::Asked(deadline);
+            waiting.retry.start_attempt(deadline, round_trip);
         });
+    }
+
+    /// Records the start of an attempt that will end by `deadline`. Returns the queue's rank if the
+    /// attempt has to line up, because other processes want the lock.
+    pub(super) fn start_attempt(&self, deadline: Moment, now: Moment) -> Option<Rank> {
+        let round_trip = self.queue.nodes.quorum_round_trip();
+        let has_lists = self.queue.nodes.quorum_publishes_releases();
+        self.queue.with_queue(self.keys, |queue| {
+            let is_subscribed = queue.subscription.is_some();
+            let waiting = queue.waiting.get_or_insert_default();
+            waiting.retry.start_attempt(deadline, round_trip);
+            if waiting.rank.is_none() && has_lists && (is_subscribed || self.is_contended(now)) {
+                waiting.rank = Some(self.new_rank(now));
+            }
+            waiting.rank
+        })
+    }
+
+    fn new_rank(&self, now: Moment) -> Rank {
+        let WaitQueue {
+            nodes, contention, ..
+        } = &**self.queue;
+        let id: u32 = nodes.rng.with_generator(|rng| rng.random());
+        if planted("ranks-ignore-arrival") {
+            return Rank::new(id.into(), id);
+        }
+        let waited = now.since(self.waiter.arrived_at).as_micros();
+        let waited = u64::try_from(waited).unwrap_or_default();
+        let arrival = nodes.clock.unix_micros().saturating_sub(waited);
+        Rank::new(arrival.max(contention.min_stamp(self.keys, now)), id)
     }
 
     /// Tries to share this process's lease with the first waiting task. The task and the holder
@@ -136,7 +172,7 @@ impl<'a> Ticket<'a> {
 
     /// Whether another process has recently wanted the resource.
     pub(super) fn is_contended(&self, now: Moment) -> bool {
-        self.queue.fairness.is_contended(self.keys, now)
+        self.queue.contention.is_contended(self.keys, now)
     }
 
     /// Returns whether this task may ask the nodes. It must be first in the queue, and the pause
@@ -153,7 +189,9 @@ impl<'a> Ticket<'a> {
             let waiting = queue.waiting.get_or_insert_default();
             match waiting.retry.next_attempt_not_before() {
                 Some(at) if at > now && attempts_left == AttemptsLeft::Many => {
-                    AskDecision::Wait(at.since(now))
+                    // Check in time for any reservation that begins meanwhile, so that its notice
+                    // need not wake this task.
+                    AskDecision::Wait(at.since(now).min(MIN_RESERVATION))
                 }
                 due_at => AskDecision::Ask {
                     due_at,
@@ -200,9 +238,9 @@ impl<'a> Ticket<'a> {
         // go first. That costs a round trip, so skip it if the lock was uncontended a moment ago. A
         // task of `lock_any` always waits, because it can try another name meanwhile.
         let since = waiting.releasing_since?;
-        let fairness = &self.queue.fairness;
+        let contention = &self.queue.contention;
         let may_be_wanted = self.waiter.has_alternatives
-            || fairness.may_be_wanted_by_others(self.keys, waiting.held_for, now);
+            || contention.may_be_wanted_by_others(self.keys, waiting.held_for, now);
         if !may_be_wanted || attempts_left == AttemptsLeft::One {
             return None;
         }
@@ -211,23 +249,10 @@ impl<'a> Ticket<'a> {
         Some(left.max(Duration::from_millis(1)))
     }
 
-    /// Returns how long this task must pause so that other processes go first, and postpones its
-    /// next attempt by that time. Returns `None` if the task may ask now.
+    /// Returns how long this task must pause so that unlisted waiters get a turn, and postpones
+    /// its next attempt by that time. Returns `None` if the task may ask now.
     pub(super) fn yield_to_other_processes(&self, now: Moment) -> Option<Duration> {
-        let pause = match self.queue.fairness.take_pending_yield_times(self.keys, now) {
-            Some(YieldTimes { left, turn_length }) => {
-                // Other processes go first. Subscribe to release notices, because this process
-                // counts their releases to know when its own turn has come.
-                self.subscribe();
-                let pause = self.queue.nodes.rng.duration_between(left / 2, left);
-                // `turn_length` is how long another process is expected to hold the lock. A task of
-                // `lock_any` does not wait that long, because the other processes often take a
-                // different name and leave this one free.
-                let turn_length = turn_length.filter(|_| !self.waiter.has_alternatives);
-                pause.max(turn_length.unwrap_or_default())
-            }
-            None => self.queue.pauses.remaining_pause(self.keys, now)?,
-        };
+        let pause = self.queue.pauses.remaining_pause(self.keys, now)?;
         self.set_expected_state(ExpectedLockState::Taken(now.after(pause)));
         Some(pause)
     }
@@ -242,16 +267,12 @@ impl<'a> Ticket<'a> {
     pub(super) fn record_failure(&self, error: &LockError, mut retry_hints: RetryHints) {
         let now = self.now();
         if matches!(error, LockError::Contended { .. }) {
-            self.queue.fairness.record_other_holder(self.keys, now);
+            self.queue.contention.record_other_holder(self.keys, now);
         }
-        // Keep polling instead of relying on a release notice in three cases. While other processes
-        // go first, a notice may not wake this task. A reader may be blocked by a waiting writer,
-        // which sends no notice if it gives up. With `lock_any`, the task that a notice wakes may
-        // take a different name, and leave this one free.
-        retry_hints.expects_notice &= self.queue.fairness.other_turn_length(self.keys).is_none()
-            && !self.waiter.is_reader()
-            && !self.waiter.has_alternatives;
-        let notices = self.notice_status();
+        // Keep a reader polling instead of relying on a release notice. It may be blocked by a
+        // waiting writer, which sends no notice if it gives up.
+        retry_hints.expects_notice &= !self.waiter.is_reader();
+        let notices = self.queue.notice_status(self.keys);
         self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.get_or_insert_default();
             waiting.last_error = Some(error.clone());
@@ -280,13 +301,14 @@ impl<'a> Ticket<'a> {
     }
 
     pub(super) fn record_win(&self, lease: &Lease) {
-        self.queue.fairness.record_win(self.keys);
         let now = self.now();
+        let mut rank = None;
         let next = self.queue.with_queue(self.keys, |queue| {
             queue.holder = Some(lease.clone());
             let waiting = queue.waiting.get_or_insert_default();
             waiting.remove(&self.waiter);
             waiting.last_error = None;
+            rank = waiting.rank.take();
             waiting.retry = RetrySchedule::default();
             // If a reader has won, wake the next task too. That task shares the lease if it can,
             // and otherwise asks the nodes now.
@@ -296,56 +318,16 @@ impl<'a> Ticket<'a> {
                 .cloned();
             queue.share_with_first_reader(now).or(next)
         });
+        // A grant uses up the place, but a hand-over leaves it in the lists.
+        let granted_rank = lease.claim().place().map(|place| place.rank);
+        if let Some(rank) = rank.filter(|rank| Some(*rank) != granted_rank) {
+            self.queue.give_up_place(self.keys, rank);
+        }
         wake(next);
     }
 
-    /// Subscribes to releases by other processes, for as long as a task waits in this queue.
     pub(super) fn subscribe(&self) {
-        let is_new = self.queue.with_queue(self.keys, |queue| {
-            let waiting = queue.waiting.get_or_insert_default();
-            let is_new = waiting.subscriptions.is_empty();
-            if is_new {
-                waiting.notices.clear();
-            }
-            is_new
-        });
-        if is_new {
-            // Subscribe outside the mutex of the queues, because a node may send a notice at once,
-            // and the callback locks that mutex.
-            let subscriptions = self.queue.nodes.subscribe(self.keys, |node| {
-                let (queue, keys) = (Arc::downgrade(self.queue), Arc::clone(self.keys));
-                Arc::new(move |value: Option<&[u8]>| {
-                    queue
-                        .upgrade()
-                        .inspect(|queue| queue.on_release_notice(&keys, node, value));
-                })
-            });
-            self.queue.with_queue(self.keys, |queue| {
-                queue.waiting.get_or_insert_default().subscriptions = subscriptions;
-            });
-        }
-    }
-
-    /// Returns whether the nodes notify this queue of releases.
-    fn notice_status(&self) -> NoticeStatus {
-        if !self.queue.nodes.quorum_publishes_releases() {
-            NoticeStatus::Missing
-        } else if self.is_subscribed_on_quorum() {
-            NoticeStatus::Subscribed
-        } else {
-            NoticeStatus::Expected
-        }
-    }
-
-    /// Whether a quorum of nodes sends release notices.
-    fn is_subscribed_on_quorum(&self) -> bool {
-        let quorum = self.queue.nodes.quorum();
-        self.queue.with_queue(self.keys, |queue| {
-            let waiting = queue.waiting.as_ref();
-            waiting.is_some_and(|waiting| {
-                !waiting.subscriptions.is_empty() && waiting.notices.len() >= quorum
-            })
-        })
+        self.queue.subscribe(self.keys);
     }
 
     /// Returns the error for a task that never got a turn. Either this process holds the lock, or
@@ -390,6 +372,7 @@ impl<'a> Ticket<'a> {
     #[must_use = "a lease that was handed over must be ended"]
     pub(super) fn leave(&self) -> Option<Lease> {
         let now = self.now();
+        let mut rank = None;
         let next = self.queue.with_queue(self.keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
             let is_own = |waiter: &Arc<Waiter>| Arc::ptr_eq(waiter, &self.waiter);
@@ -397,6 +380,7 @@ impl<'a> Ticket<'a> {
             let first = waiters.find(|waiter| is_own(waiter) || waiter.can_use_turn(now));
             let was_first = first.is_some_and(is_own);
             waiting.remove(&self.waiter);
+            rank = waiting.rank.take_if(|_| waiting.waiters.is_empty());
             if was_first && !self.waiter.has_alternatives {
                 // The first task leaves without the lock. Reset the backoff, so that the next task
                 // asks the nodes at once. If a writer leaves, the next task may be a reader that
@@ -408,6 +392,9 @@ impl<'a> Ticket<'a> {
                 .filter(|_| was_first)
                 .cloned()
         });
+        if let Some(rank) = rank {
+            self.queue.give_up_place(self.keys, rank);
+        }
         wake(next);
         self.waiter.lease.lock().take()
     }

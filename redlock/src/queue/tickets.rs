@@ -17,6 +17,7 @@ use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
 use crate::protocol::limits::LockOptions;
+use crate::protocol::waiters::Rank;
 
 /// During the first attempts of a `lock_any` task, later tasks may take its other names, so that
 /// free names are taken in parallel. After this many attempts the task keeps its place in all
@@ -28,12 +29,18 @@ pub(crate) enum Turn {
     /// Take this lease, which was handed over.
     Take(Lease),
     /// Ask the nodes.
-    Ask {
-        /// Whether more tasks of this process wait.
-        has_followers: bool,
-        /// Whether other processes want the lock.
-        is_contended: bool,
-    },
+    Ask(Asking),
+}
+
+/// The circumstances of a waiting task's attempt.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Asking {
+    /// Whether more requests of this process wait, or will follow at once.
+    pub(crate) has_followers: bool,
+    /// Whether other processes want the lock.
+    pub(crate) is_contended: bool,
+    /// The rank in the nodes' lists of waiters, or `None` if the attempt ignores them.
+    pub(crate) rank: Option<Rank>,
 }
 
 /// A task's places in all of its queues. The owner must call [`leave`](Self::leave) when it stops
@@ -66,15 +73,16 @@ enum QueueCheck {
 }
 
 impl<'a> Tickets<'a> {
-    /// Joins the end of the queue of each of `resources`.
+    /// Joins the end of the queue of each of `resources`, for a request that was made at `start`.
     pub(crate) fn new(
         queue: &'a Arc<WaitQueue>,
         resources: impl ExactSizeIterator<Item = &'a Keys>,
         options: LockOptions,
+        start: Moment,
         until: Option<Moment>,
     ) -> Self {
         let now = queue.nodes.clock.now();
-        let waiter = Arc::new(Waiter::new(options, resources.len(), now));
+        let waiter = Arc::new(Waiter::new(options, resources.len(), start, now));
         if waiter.has_alternatives {
             queue.has_lock_any.store(true, Ordering::Relaxed);
         }
@@ -223,7 +231,7 @@ impl<'a> Tickets<'a> {
         self.asking = Some(candidate.number);
         let ticket = &self.tickets[candidate.number];
         let deadline = *self.waiter.next_check_by.lock();
-        ticket.set_expected_state(ExpectedLockState::Asked(deadline));
+        let rank = ticket.start_attempt(deadline, now);
         if self.waiter.has_alternatives && self.attempts <= MAX_OVERTAKABLE_ATTEMPTS {
             self.waiter.can_be_overtaken.store(true, Ordering::Relaxed);
             let others = self
@@ -232,10 +240,12 @@ impl<'a> Tickets<'a> {
                 .filter(|other| other.keys != ticket.keys);
             others.for_each(Ticket::wake_first_unless_held_locally);
         }
-        Turn::Ask {
-            has_followers: candidate.has_followers,
+        Turn::Ask(Asking {
+            has_followers: candidate.has_followers || self.queue.is_loop(ticket.keys),
             is_contended: ticket.is_contended(now),
-        }
+            // A request whose time is over takes a free lock, as one that does not wait would.
+            rank: rank.filter(|_| !self.is_past_deadline(now)),
+        })
     }
 
     /// Sleeps until this task is woken, but no longer than `pause`.

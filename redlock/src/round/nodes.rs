@@ -180,6 +180,20 @@ impl Nodes {
         }
     }
 
+    /// Returns how long the quickest quorum of the connected nodes took to respond.
+    pub(crate) fn quorum_round_trip(&self) -> Duration {
+        let connected = self
+            .statuses()
+            .filter(|status| status.connection == ConnectionState::Up);
+        let mut times: Vec<_> = connected.map(|status| status.response_time).collect();
+        times.sort_unstable();
+        times
+            .into_iter()
+            .take(self.quorum())
+            .next_back()
+            .unwrap_or_default()
+    }
+
     /// Returns the node timeout of the slowest node.
     pub(crate) fn slowest_node_timeout(&self) -> Duration {
         let slowest = self.statuses().map(|status| status.response_time).max();

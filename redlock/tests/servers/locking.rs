@@ -10,4 +10,5 @@ mod handover;
 mod reader_lists;
 mod shared;
 mod ties;
+mod waiter_lists;
 mod waiting;

@@ -2,6 +2,7 @@
 
 mod closing;
 mod dropping;
+mod kept_turns;
 mod orphans;
 mod process_exit;
 mod thread_exit;

@@ -4,6 +4,7 @@ use testkit::RedisServer;
 
 use crate::support::agreement::compare;
 use crate::support::full_node::serves_held_leases_when_full;
+use crate::support::list_agreement::compare_lists;
 use crate::support::shard_accidents::{Accident, Setup, assert_no_second_holder};
 use crate::support::users::{check_documented_acl_rules, check_restricted_users};
 use crate::support::{assert_works_as_node, command};
@@ -28,6 +29,11 @@ async fn redis_6_2_passes_the_node_conformance_suite() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn redis_6_2_responds_like_a_simulated_node() {
     compare(start().await).await;
+}
+
+#[tokio::test]
+async fn redis_6_2_keeps_the_same_lists_of_waiters_as_a_simulated_node() {
+    compare_lists(&start().await).await;
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ use crate::node::{Reply, Response};
 use crate::protocol::lock_value::{HIDDEN_OWNER, SHARED_LOCK_PREFIX, owner_of};
 use crate::protocol::quorum::value_on_quorum;
 use crate::protocol::resource::READERS_FULL_MARKER;
+use crate::protocol::waiters::is_reservation;
 use crate::round::tie::{MAX_TIE_RETRIES_WITHOUT_WAIT, Tie};
 use crate::round::{RoundSnapshot, WaitUntil};
 
@@ -87,18 +88,19 @@ impl Attempt<'_> {
                 value
             }
         });
+        let holders = holders.filter(|value| !is_reservation(value));
         let holder = value_on_quorum(holders, snapshot.responses.len());
         let AttemptContext { shared, keys, .. } = self.context;
         let is_own = holder.is_some_and(|value| shared.holds_lease_with_value(keys, value));
         let never_expires = snapshot.is_blocked_by_non_expiring_keys();
         let may_be_data = snapshot.is_blocked_by_data(limits.max_ttl);
         let too_many_readers = held().any(|(value, _)| is_full(value));
+        // Report the end of a reservation only if no key is held.
+        let times = held().filter_map(|(value, left)| Some((is_reservation(value), left?)));
+        let shortest = times.min();
         LockError::Contended {
             resource: self.context.name.to_owned(),
-            retry_after: held()
-                .filter_map(|(_, remaining)| remaining)
-                .min()
-                .unwrap_or(limits.max_ttl),
+            retry_after: shortest.map_or(limits.max_ttl, |(_, left)| left),
             holder: holder.map(|value| {
                 if may_be_data {
                     HIDDEN_OWNER.to_owned()

@@ -34,6 +34,8 @@ pub(in crate::lock) struct TieHistory {
     last_tie: Option<Tie>,
     /// The start of the current streak of attempts that gave up.
     giving_up_since: Option<Moment>,
+    /// Whether the latest attempt found the lock free but reserved.
+    has_given_way: bool,
 }
 
 /// What an attempt does about the nodes that have not responded.
@@ -48,6 +50,7 @@ pub(super) enum SplitDecision {
 impl TieHistory {
     /// Records a failed attempt. If it ended in a tie, returns the previous tie.
     pub(in crate::lock) fn record(&mut self, failure: &AttemptFailure) -> Option<Tie> {
+        self.has_given_way = failure.has_met_reservation;
         let since = self.giving_up_since.take();
         let tie = failure.retry_hints.tie.clone()?;
         if let SplitDecision::GiveUp { attempt_start } = failure.decision {
@@ -56,9 +59,9 @@ impl TieHistory {
         self.last_tie.replace(tie)
     }
 
-    /// Whether the latest attempt gave up, and so counts on a retry.
+    /// Whether the latest attempt gave up or gave way, and so counts on a retry.
     pub(in crate::lock) fn needs_retry(&self) -> bool {
-        self.giving_up_since.is_some()
+        self.giving_up_since.is_some() || self.has_given_way
     }
 }
 

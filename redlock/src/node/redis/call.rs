@@ -13,6 +13,7 @@ use crate::node::request::Request;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::{millis_rounded_up, reported_max_ttl_lifetime};
 use crate::protocol::resource::MAX_TTL_KEY;
+use crate::protocol::waiters::Place;
 
 /// Sends one command over a connection.
 pub(super) type CommandSender = Arc<dyn Fn(Cmd) -> Call<Value> + Send + Sync>;
@@ -68,7 +69,10 @@ impl fmt::Display for FloorMode {
 /// Whether the releases of a call publish the notices that they ask for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum NoticeMode {
-    Published,
+    /// They do, and requests with a place use the lists of waiters.
+    WithLists,
+    /// They do, but this connection cannot receive notices, and so would miss its turn in a list.
+    WithoutLists,
     Omitted,
 }
 
@@ -228,6 +232,7 @@ fn token_of(request: &Request) -> Option<FencingToken> {
 #[derive(PartialEq, Eq)]
 struct RequestParams {
     operation: &'static str,
+    place: Option<Place>,
     /// The number of lock keys.
     count: usize,
     ttl: Duration,
@@ -250,6 +255,7 @@ impl RequestParams {
     const fn new(operation: &'static str) -> Self {
         Self {
             operation,
+            place: None,
             count: 1,
             ttl: Duration::ZERO,
             span: 0,
@@ -260,6 +266,7 @@ impl RequestParams {
 
     fn of(request: &Request, notices: NoticeMode) -> Self {
         let mut params = Self::new(operation_name(request));
+        params.place = request.place().filter(|_| notices == NoticeMode::WithLists);
         params.count = request.lock_keys().len();
         // Set `remember`, the lifetime of the fencing counters, only if the request uses counters.
         // A release uses none, and gets the code `r` or `q` only if its `remember` is zero.
@@ -276,7 +283,7 @@ impl RequestParams {
             Request::Extend { ttl, .. } | Request::Heal { ttl, .. } => params.ttl = *ttl,
             Request::Release { keep, notify, .. } => {
                 params.ttl = *keep;
-                params.notify = *notify && notices == NoticeMode::Published;
+                params.notify = *notify && notices != NoticeMode::Omitted;
             }
             Request::Raise { .. }
             | Request::Inspect { .. }
@@ -289,10 +296,13 @@ impl RequestParams {
 
 impl fmt::Display for RequestParams {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.operation)?;
+        if let Some(place) = self.place {
+            write!(f, "@{place}")?;
+        }
         write!(
             f,
-            "{} {} {} {} {} {}",
-            self.operation,
+            " {} {} {} {} {}",
             self.count,
             millis_rounded_up(self.ttl),
             self.span,

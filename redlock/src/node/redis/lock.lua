@@ -56,7 +56,8 @@
 -- The requests follow, each with its parameters (for `t`), and then its value and its token if the
 -- operation takes them. The parameters are six fields in a single argument, with 0 for unused ones:
 --
---   operation  its name. The function `operation`, at the end, lists the keys and arguments of each
+--   operation  its name. The function `operation`, at the end, lists the keys and arguments of each.
+--              If the request has a place in the lists of waiters, `@` and that place follow
 --   count      the number of lock keys
 --   ttl        the ttl of the lock keys
 --   span       how many consecutive tokens to reserve
@@ -721,12 +722,13 @@ local function reader_operations()
 
   -- Adds a reader with a new token. A writer that is waiting for the lock keeps new readers out by
   -- setting the waiting-writer key, and the reply then has that key's value and ttl. A full list
-  -- keeps them out too, and is reported as the holder FULL.
-  local function join(first, last, params, value, proposal)
+  -- keeps them out too, and is reported as the holder FULL. With `goes_first`, the reader has
+  -- waited longer than the writers, and ignores their keys.
+  local function join(first, last, params, value, proposal, goes_first)
     local locks = {}
     for i = first, last do
       local writer_key = KEYS[i + 2 * params.count]
-      local is_writer_waiting = holder(writer_key)
+      local is_writer_waiting = not goes_first and holder(writer_key)
       locks[i] = not is_writer_waiting and read(KEYS[i], value)
       if not locks[i] then
         local obstacle = is_writer_waiting and writer_key or KEYS[i]
@@ -791,6 +793,11 @@ end
 
 -- The requests ------------------------------------------------------------------------------------
 
+-- waiters.lua sets this to a function that wraps the operation of a request with a place.
+-- luacheck: push ignore 221
+local with_lists
+-- luacheck: pop
+
 -- Returns three things about an operation:
 --
 --   its function
@@ -825,9 +832,10 @@ local parsed = {}
 while next_params do
   local params = parsed[next_params]
   if not params then
-    local name, count, ttl, span, remember, notify =
-      next_params:match('(%S+) (%d+) (%d+) (%d+) (%d+) (%d)')
+    local name, place, count, ttl, span, remember, notify =
+      next_params:match('([%l_]+)@?(%w*) (%d+) (%d+) (%d+) (%d+) (%d)')
     local run, keys, args = operation(name)
+    run = place ~= '' and with_lists(name, run, place) or run
     params = {
       run = restrict and restrict(name, run) or run, keys = keys, args = args,
       count = tonumber(count), ttl = ttl, span = span, remember = remember, notify = notify == '1',

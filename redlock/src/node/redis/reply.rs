@@ -11,6 +11,7 @@ use crate::node::connection::PendingRequest;
 use crate::node::marker::EvictionPolicy;
 use crate::node::{Fact, KeyState, Marker, NodeInfo, Reply, Request, Response, Role};
 use crate::protocol::fencing::FencingToken;
+use crate::protocol::waiters::Place;
 
 /// The reply that the script omits from its response. It means that the request succeeded exactly
 /// as asked.
@@ -73,9 +74,13 @@ fn decode_reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
             }),
             _ => Err(unexpected_response(value)),
         },
-        (Request::Release { .. }, Value::Int(listeners @ 1..)) => Ok(Reply::Released {
-            listeners: usize::try_from(listeners - 1).unwrap_or(usize::MAX),
-        }),
+        (Request::Release { .. }, Value::Int(number @ 1..)) => Ok(decode_release(*number, &[])),
+        (Request::Release { .. }, Value::Array(released)) => match &**released {
+            [Value::Int(number @ 1..), Value::BulkString(list)] => {
+                Ok(decode_release(*number, list))
+            }
+            _ => Err(unexpected_response(value)),
+        },
         (
             Request::Raise { .. }
             | Request::Extend { .. }
@@ -141,6 +146,14 @@ fn decode_grant(token: &[u8], value: &Value) -> Result<Reply, NodeError> {
         .and_then(FencingToken::new)
         .ok_or_else(|| unexpected_response(value))?;
     Ok(Reply::Granted { token })
+}
+
+/// Decodes the reply to a release. Its `number` is one more than the number of subscribers.
+fn decode_release(number: i64, list: &[u8]) -> Reply {
+    Reply::Released {
+        listeners: usize::try_from(number - 1).unwrap_or(usize::MAX),
+        waiters: Place::parse_list(list),
+    }
 }
 
 fn decode_key_states(values: &[Value]) -> Result<Reply, NodeError> {

@@ -7,35 +7,22 @@ use redis::{Arg, Cmd};
 
 use crate::protocol::resource::MAX_TTL_KEY;
 
-/// The operators whose surrounding spaces are removed. NOTE: no string in the script may contain
-/// one of them.
-const SPACED_OPERATORS: [&str; 8] = [", ", " = ", " == ", " ~= ", " + ", " .. ", " < ", " > "];
-
-/// The line of `lock.lua` after which `shard.lua` is inserted.
-const SHARD_INSERTION_POINT: &str = "\nlocal restrict\n";
-
 /// The script for most calls.
-pub(super) static PLAIN_SCRIPT: LazyLock<Script> =
-    LazyLock::new(|| Script::new(include_str!("lock.lua")));
+pub(super) static PLAIN_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(&plain_source()));
 
-/// The script that also enforces the restart guard of a shard. It is too long to send before the
-/// server has accepted the login.
+/// The script that also enforces the restart guard of a shard.
 pub(super) static SHARD_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(&shard_source()));
 
 /// A script, with the hash it is called by.
 pub(super) struct Script {
-    /// The source without its comments and most of its spaces, because a server accepts at most
-    /// 16 kB before the login.
+    /// The source without its comments and its indentation.
     minified: String,
     pub(super) hash: String,
 }
 
 impl Script {
     fn new(source: &str) -> Self {
-        let tighten = |code: String, operator: &&str| code.replace(operator, operator.trim());
-        let minified = SPACED_OPERATORS
-            .iter()
-            .fold(without_comments(source), tighten);
+        let minified = without_comments(source);
         let hash = redis::Script::new(&minified).get_hash().to_owned();
         Self { minified, hash }
     }
@@ -73,14 +60,20 @@ impl Script {
     }
 }
 
-fn shard_source() -> String {
+fn plain_source() -> String {
     // A checkout may have other line endings.
     let lock = include_str!("lock.lua").replace("\r\n", "\n");
-    let guard = format!(
-        "{SHARD_INSERTION_POINT}do\n{}end\n",
-        include_str!("shard.lua")
-    );
-    lock.replacen(SHARD_INSERTION_POINT, &guard, 1)
+    insert_after_local(&lock, "with_lists", include_str!("waiters.lua"))
+}
+
+fn shard_source() -> String {
+    insert_after_local(&plain_source(), "restrict", include_str!("shard.lua"))
+}
+
+/// Inserts `part` into `source`, after the line that declares the variable which `part` sets.
+fn insert_after_local(source: &str, variable: &str, part: &str) -> String {
+    let declaration = format!("\nlocal {variable}\n");
+    source.replacen(&declaration, &format!("{declaration}do\n{part}end\n"), 1)
 }
 
 fn without_comments(source: &str) -> String {
@@ -104,27 +97,4 @@ pub(super) fn evalsha_to_eval(evalsha: &Cmd) -> Cmd {
         }
     }
     command
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_lock_script_fits_the_16_kib_limit_for_unauthenticated_requests() {
-        assert!(script().len() < 16 * 1024, "{} bytes", script().len());
-    }
-
-    #[test]
-    fn minifying_the_lock_script_changes_none_of_its_strings() {
-        let source = without_comments(&shard_source());
-        let strings = |code| {
-            str::split(code, '\'')
-                .skip(1)
-                .step_by(2)
-                .collect::<Vec<_>>()
-        };
-        assert!(!source.contains('"'));
-        assert_eq!(strings(&SHARD_SCRIPT.minified), strings(&source));
-    }
 }

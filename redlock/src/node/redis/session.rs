@@ -450,8 +450,10 @@ impl RedisSession {
         // would forward each notice to all of its servers.
         let notices = if self.is_sharded.load(Ordering::Relaxed) {
             NoticeMode::Omitted
+        } else if self.publishes {
+            NoticeMode::WithLists
         } else {
-            NoticeMode::Published
+            NoticeMode::WithoutLists
         };
         let needs_guard = || {
             requests

@@ -9,9 +9,10 @@ use tokio::time::Instant;
 
 use super::counters::{CounterTtl, Counters};
 use super::marker::SimMarker;
+use super::waiters::{ListedRequest, WaiterLists};
 use crate::clock::Clock;
 use crate::error::NodeError;
-use crate::node::{Marker, NodeInfo, Reply, Request};
+use crate::node::{Marker, NodeInfo, Reply, Request, Response};
 use crate::protocol::fencing::{FencingToken, counter_key, raised_counter};
 use crate::protocol::limits::{millis_rounded_up, reported_max_ttl_lifetime};
 use crate::protocol::resource::Claim;
@@ -44,6 +45,7 @@ pub(super) struct Server {
     pub(super) keys: BTreeMap<String, (String, Duration)>,
     pub(super) counters: Counters,
     pub(super) marker: SimMarker,
+    pub(super) waiters: WaiterLists,
     /// The longest `max_ttl` that a client has reported, and when that record expires.
     max_ttl: (Duration, Duration),
     clock: NodeClock,
@@ -134,6 +136,7 @@ impl Server {
             keys: BTreeMap::new(),
             counters: Counters::default(),
             marker: SimMarker::default(),
+            waiters: WaiterLists::default(),
             max_ttl: (Duration::ZERO, Duration::ZERO),
             clock: NodeClock {
                 rate: 1.0,
@@ -164,6 +167,7 @@ impl Server {
 
     pub(super) fn flush(&mut self) {
         self.keys.clear();
+        self.waiters.lists.clear();
         self.counters = Counters::default();
         self.max_ttl = (Duration::ZERO, Duration::ZERO);
         self.marker.note_flush();
@@ -256,11 +260,12 @@ impl Server {
     }
 
     /// Removes the keys that have expired, and returns the server's current time.
-    fn expire_keys(&mut self) -> Duration {
+    pub(super) fn expire_keys(&mut self) -> Duration {
         let now = self.clock.now();
         let before = self.keys.len();
         self.keys.retain(|_, (_, expires)| *expires > now);
         self.counts.expiries += (before - self.keys.len()) as u64;
+        self.waiters.lists.retain(|_, (_, expires)| *expires > now);
         now
     }
 
@@ -292,11 +297,32 @@ impl Server {
 
     /// Applies the `request` of `caller`.
     pub(super) fn apply(&mut self, caller: Caller, request: &Request) -> Result<Reply, NodeError> {
-        let (now, own) = (self.expire_keys(), caller.handle);
+        let now = self.expire_keys();
         if request.uses_counters() {
             self.counters.start_call(now, caller.time);
             self.marker.note_use();
         }
+        let Some((claim, place)) = request.claim().zip(request.place()) else {
+            return self.apply_to_keys(request, now, caller);
+        };
+        let mut listed = ListedRequest {
+            server: self,
+            claim,
+            place,
+            now,
+            caller,
+        };
+        listed.apply(request)
+    }
+
+    /// Applies a `request` without regard to the lists of waiters.
+    pub(super) fn apply_to_keys(
+        &mut self,
+        request: &Request,
+        now: Duration,
+        caller: Caller,
+    ) -> Response {
+        let own = caller.handle;
         if let Some(response) = self.apply_if_reader_request(request, now, own) {
             return response;
         }
@@ -417,7 +443,10 @@ impl Server {
             }
         }
         if all {
-            Reply::Released { listeners }
+            Reply::Released {
+                listeners,
+                waiters: Vec::new(),
+            }
         } else {
             Reply::NotHeld
         }
@@ -431,11 +460,7 @@ impl Server {
             .iter_mut()
             .filter(|(key, (value, _))| claim.keys().contains(key) && value == claim.value());
         own.for_each(|(_, (_, expires))| *expires = expiry_time(lease).min(*expires));
-        if all {
-            Reply::Released { listeners: 0 }
-        } else {
-            Reply::NotHeld
-        }
+        if all { Reply::RELEASED } else { Reply::NotHeld }
     }
 
     /// Publishes `value` for the release of `key`, which is a key of `claim`. Returns the number of

@@ -145,7 +145,10 @@ impl Server {
                 .max();
             return Ok(listeners
                 .filter(|_| has_all)
-                .map_or(Reply::NotHeld, |listeners| Reply::Released { listeners }));
+                .map_or(Reply::NotHeld, |listeners| Reply::Released {
+                    listeners,
+                    waiters: Vec::new(),
+                }));
         }
         if !has_all {
             return Ok(Reply::NotHeld);
@@ -214,9 +217,6 @@ impl Server {
         {
             return 0;
         }
-        // The last reader has left, so announce the release. Publish `SHARED_LOCK_PREFIX` instead
-        // of that reader's value, because a waiter needs equal notices from a quorum, and
-        // the last reader can differ from node to node.
         self.publish_release(own, lock.key, reading.claim, SHARED_LOCK_PREFIX)
     }
 

@@ -12,8 +12,6 @@ use crate::protocol::fencing::FencingToken;
 use crate::protocol::lock_value::new_lock_value;
 use crate::protocol::resource::{Claim, waiting_writer_keys};
 
-const RELEASED: Reply = Reply::Released { listeners: 0 };
-
 fn new_reader_claim(keys: &Arc<[String]>) -> Arc<Claim> {
     Arc::new(Claim::new(Arc::clone(keys), new_lock_value("suite", rand::random())).shared())
 }
@@ -45,7 +43,7 @@ impl Suite {
             &self.ask(acquire_request(&writer, TTL)).await,
             "readers keep a writer out",
         );
-        self.expect_reply(release_request(&one), RELEASED, "a reader leaves")
+        self.expect_reply(release_request(&one), Reply::RELEASED, "a reader leaves")
             .await;
         self.expect_reply(
             release_request(&one),
@@ -63,8 +61,12 @@ impl Suite {
             &self.ask(acquire_request(&writer, TTL)).await,
             "the remaining reader keeps a writer out",
         );
-        self.expect_reply(release_request(&other), RELEASED, "the last reader leaves")
-            .await;
+        self.expect_reply(
+            release_request(&other),
+            Reply::RELEASED,
+            "the last reader leaves",
+        )
+        .await;
         let larger = self
             .expect_granted(
                 &writer,
@@ -86,8 +88,12 @@ impl Suite {
             "a writer also keeps out readers that had the lock before",
         )
         .await;
-        self.expect_reply(release_request(&writer), RELEASED, "the writer releases")
-            .await;
+        self.expect_reply(
+            release_request(&writer),
+            Reply::RELEASED,
+            "the writer releases",
+        )
+        .await;
     }
 
     pub(super) async fn ends_readers_one_by_one(&self) {
@@ -121,11 +127,15 @@ impl Suite {
             "a reader gets its place back",
         )
         .await;
-        self.expect_reply(release_request(&short), RELEASED, "a healed reader leaves")
-            .await;
+        self.expect_reply(
+            release_request(&short),
+            Reply::RELEASED,
+            "a healed reader leaves",
+        )
+        .await;
         self.expect_reply(
             release_request(&long),
-            RELEASED,
+            Reply::RELEASED,
             "the remaining reader leaves",
         )
         .await;
@@ -158,7 +168,7 @@ impl Suite {
         .await;
         self.expect_reply(
             release_request(&present),
-            RELEASED,
+            Reply::RELEASED,
             "a current reader leaves despite a writer's mark",
         )
         .await;
@@ -168,13 +178,17 @@ impl Suite {
         );
         self.expect_reply(
             release_request(&mark),
-            RELEASED,
+            Reply::RELEASED,
             "a writer removes its mark",
         )
         .await;
         self.expect_granted(&new, TTL, "new readers get the lock once the mark is gone")
             .await;
-        self.expect_reply(release_request(&new), RELEASED, "a new reader leaves")
-            .await;
+        self.expect_reply(
+            release_request(&new),
+            Reply::RELEASED,
+            "a new reader leaves",
+        )
+        .await;
     }
 }

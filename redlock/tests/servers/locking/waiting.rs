@@ -160,10 +160,10 @@ async fn a_waiter_subscribed_to_release_notices_polls_about_once_a_second() {
     let guard = holder.lock("order:42").renew(false).await.unwrap();
     let waiting = tokio::spawn(other.lock("order:42").wait(None).into_future());
     for _ in 0..5 {
-        // A rejected attempt runs `PTTL` twice: for the floor's timer, and for the holder's lease.
+        // A rejected attempt runs `PTTL` for the floor's timer, the list and the holder's lease.
         let before = commands_run(&servers[0], "pttl").await;
         tokio::time::sleep(4 * SECOND).await;
-        let run = (commands_run(&servers[0], "pttl").await - before) / 2;
+        let run = (commands_run(&servers[0], "pttl").await - before) / 3;
         println!("{run} polls in four seconds");
         if run <= 6 {
             drop(guard);

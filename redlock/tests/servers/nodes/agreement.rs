@@ -7,10 +7,16 @@ use std::time::Duration;
 use testkit::RedisServer;
 
 use crate::support::agreement::{BASE, Nodes, Operation, Verb, compare};
+use crate::support::list_agreement::compare_lists;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_simulated_node_gives_the_same_replies_as_a_redis_server() {
     compare(RedisServer::start().await.unwrap()).await;
+}
+
+#[tokio::test]
+async fn the_simulated_node_keeps_the_same_lists_of_waiters_as_a_redis_server() {
+    compare_lists(&RedisServer::start().await.unwrap()).await;
 }
 
 /// The first counter is raised before the second one turns out to be used up, and stays raised.

@@ -151,7 +151,14 @@ async fn only_a_release_that_frees_a_key_and_may_notify_reaches_its_subscribers(
                         ttl: LONG_TTL,
                     };
                     let reply = ask(&node, release.clone()).await;
-                    assert_eq!(reply, Ok(Reply::Released { listeners }), "{release:?}");
+                    assert_eq!(
+                        reply,
+                        Ok(Reply::Released {
+                            listeners,
+                            waiters: Vec::new()
+                        }),
+                        "{release:?}"
+                    );
                 }
             }
         }

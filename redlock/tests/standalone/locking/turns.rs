@@ -87,8 +87,8 @@ impl Node for Recording {
 }
 
 #[tokio::test(start_paused = true)]
-async fn four_processes_take_turns_in_a_circle_with_one_acquire_each() {
-    for work in [10, 40, 100].map(millis) {
+async fn four_processes_take_turns_with_one_acquire_to_line_up_and_one_to_lock() {
+    for work in [25, 40, 100].map(millis) {
         let server = SimNode::new("a");
         let acquires = Arc::new(Mutex::new(Vec::new()));
         let mut busy = tokio::task::JoinSet::new();
@@ -108,13 +108,15 @@ async fn four_processes_take_turns_in_a_circle_with_one_acquire_each() {
         acquires.lock().unwrap().clear();
         sleep(40 * work).await;
         let acquires = acquires.lock().unwrap().clone();
-        assert!(
-            (28..=40).contains(&acquires.len()),
-            "{work:?}: {acquires:?}"
-        );
-        for circle in acquires.windows(4) {
+        // Each turn also takes a round trip and a half, and a waiter polls after 100 ms.
+        let turns = 40 * work.as_millis() / (work + 3 * LATENCY).as_millis();
+        let per_turn = acquires.len() as f64 / turns as f64;
+        let most = if work < millis(30) { 2.1 } else { 5.1 };
+        assert!((1.9..=most).contains(&per_turn), "{work:?}: {per_turn}");
+        for process in 0..4 {
+            let own = acquires.iter().filter(|it| **it == process).count();
             assert!(
-                (0..4).all(|it| circle.contains(&it)),
+                own.abs_diff(acquires.len() / 4) <= 4,
                 "{work:?}: {acquires:?}"
             );
         }

@@ -40,7 +40,7 @@ impl Own {
         }
         Ok(match request {
             Request::Acquire { proposal, .. } => Reply::Granted { token: *proposal },
-            Request::Release { .. } => Reply::Released { listeners: 0 },
+            Request::Release { .. } => Reply::RELEASED,
             Request::Inspect { keys } => Reply::Keys(keys.iter().map(|_| KeyState::Free).collect()),
             Request::Info { .. } => Reply::Info(Box::new(info)),
             _ => Reply::Done,

@@ -53,6 +53,30 @@ pub(crate) async fn faults(
     }
 }
 
+/// Until `end`, lets some nodes lose their lists of waiters, and some reject writes to them.
+pub(crate) async fn list_faults(record: &Record, fleet: &Fleet, mut rng: StdRng, end: Instant) {
+    let share = rng.random_range(0.1..=1.0);
+    while Instant::now() < end {
+        for (number, node) in fleet.nodes.iter().enumerate() {
+            if rng.random_bool(share) && node.waiters("a").is_some() {
+                record.met("lost list");
+                record.note(format!("node {number} loses its lists"));
+                node.lose_waiters();
+            }
+            let rejects = rng.random_bool(share / 2.0);
+            if rejects {
+                record.met("unwritable list");
+                record.note(format!("node {number} cannot write lists for a while"));
+            }
+            node.reject_writes_to_lists(rejects);
+        }
+        sleep(millis(rng.random_range(5..300))).await;
+    }
+    for node in &fleet.nodes {
+        node.reject_writes_to_lists(false);
+    }
+}
+
 /// Flushes a node, or lets it evict the key that most clients want.
 pub(crate) fn lose_keys(record: &Record, number: usize, node: &SimNode, rng: &mut StdRng) {
     if rng.random() {

@@ -6,7 +6,8 @@
 //! runs managers with different settings. `resting.rs` lets counters expire among clients with
 //! wrong clocks. `slots.rs` runs tasks that want any of several names, and `long_holds.rs` locks
 //! that outlast `max_ttl`. `rivals.rs` checks that a free lock finds a winner, and `sick.rs` that
-//! slow nodes cost no more than dead ones. `tests/README.md` explains how to replay a seed.
+//! slow nodes cost no more than dead ones. `turns.rs` checks the order of waiters.
+//! `tests/README.md` explains how to replay a seed.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
 #![allow(
     clippy::unwrap_used,
@@ -23,12 +24,13 @@ mod resting;
 mod rivals;
 mod sick;
 mod slots;
+mod turns;
 mod world;
 
 use std::ops::Range;
 use std::process::Command;
 
-use plan::{LOSSES, MIXED, Plan, RESTING, RIVALS, SICK};
+use plan::{LOSSES, MIXED, Plan, RESTING, RIVALS, SICK, TURNS};
 use record::Report;
 use world::run;
 
@@ -151,11 +153,19 @@ fn rivals_keep_the_same_pace_next_to_a_sick_minority_as_next_to_a_dead_one() {
 }
 
 #[test]
+fn waiting_managers_progress_while_lists_fail_and_keep_their_order_while_nothing_fails() {
+    let report = run_all(TURNS..TURNS + SEEDS);
+    insist(&report);
+    assert_eq!(report.met.missing(&turns::WANTED), [""; 0]);
+}
+
+#[test]
 fn the_same_simulation_seed_gives_an_identical_history() {
     for seed in (0..20)
         .chain(RESTING..RESTING + 5)
         .chain(RIVALS..RIVALS + 5)
         .chain(SICK..SICK + 2)
+        .chain(TURNS..TURNS + 5)
     {
         let (first, second) = (run(&Plan::new(seed)), run(&Plan::new(seed)));
         for (line, (one, other)) in first.history.iter().zip(&second.history).enumerate() {
@@ -301,6 +311,11 @@ fn the_simulation_catches_a_try_lock_that_gives_up_after_a_tie() {
 #[test]
 fn the_simulation_catches_split_attempts_that_wait_for_a_sick_node() {
     caught_among(SICK_SEEDS, "splits-wait-in-full", "wait for a sick node");
+}
+
+#[test]
+fn the_simulation_catches_waiters_that_are_served_in_a_random_order() {
+    caught_among(TURNS..TURNS + SHARE, "ranks-ignore-arrival", "overtakes");
 }
 
 /// Runs the worlds with resting names, and expects a token that does not grow.

@@ -25,6 +25,9 @@ pub(crate) const SICK: u64 = 4_000_000;
 /// From this seed on nodes are flushed and evict keys while they run.
 pub(crate) const LOSSES: u64 = 5_000_000;
 
+/// From this seed on managers take turns with one name.
+pub(crate) const TURNS: u64 = 6_000_000;
+
 /// The kinds of worlds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -39,6 +42,8 @@ pub(crate) enum Kind {
     Sick,
     /// The usual world, in which running nodes also lose keys.
     Losses,
+    /// `turns.rs` runs these worlds.
+    Turns,
 }
 
 /// The settings of a world.
@@ -64,7 +69,7 @@ pub(crate) struct Plan {
     loss: f64,
 }
 
-pub(crate) fn millis(millis: u64) -> Duration {
+pub(crate) const fn millis(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
@@ -105,7 +110,7 @@ impl Plan {
                 loss: 0.0,
                 ..plan
             },
-            LOSSES.. => Self {
+            LOSSES..TURNS => Self {
                 kind: Kind::Losses,
                 nodes: [1, 3, 5][plan.rng(1).random_range(0..3)],
                 amnesia: true,
@@ -113,6 +118,17 @@ impl Plan {
                 // Leave time for locks between the restart guards.
                 round: millis(8_000),
                 quiet: millis(500)..=millis(4_000),
+                ..plan
+            },
+            TURNS.. => Self {
+                kind: Kind::Turns,
+                nodes: [1, 3, 5][plan.rng(1).random_range(0..3)],
+                managers: plan.rng(2).random_range(2..=5),
+                round: millis(400),
+                // The rest after a round lasts twice this long, which outlasts every list.
+                ttl: millis(1_500),
+                amnesia: true,
+                restart_guard: RestartGuard::Off,
                 ..plan
             },
         }

@@ -22,7 +22,7 @@ pub(crate) struct Met {
 }
 
 /// The cases that a run over all seeds must have.
-pub(crate) const WANTED: [&str; 18] = [
+pub(crate) const WANTED: [&str; 20] = [
     "acquisition",
     "contention",
     "crash",
@@ -37,9 +37,11 @@ pub(crate) const WANTED: [&str; 18] = [
     "lost by deadline",
     "lost by max hold",
     "lost by quorum",
+    "lost list",
     "quarantine",
     "readers together",
     "release sent again",
+    "unwritable list",
     "write-back",
 ];
 

@@ -9,10 +9,10 @@ use redlock::{Redlock, SimLink, SimNode};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::client::Client;
-use crate::faults::{Fleet, faults};
+use crate::faults::{Fleet, faults, list_faults};
 use crate::plan::{DRIFT, Kind, Plan, millis};
 use crate::record::{Record, Report};
-use crate::{mixed, resting, rivals, sick};
+use crate::{mixed, resting, rivals, sick, turns};
 
 /// One world in this many ends with a rush of readers.
 const RUSHES: u64 = 4;
@@ -31,6 +31,7 @@ pub(crate) fn run(plan: &Plan) -> Report {
         Kind::Resting => run_with(plan, resting::world),
         Kind::Rivals => run_with(plan, rivals::world),
         Kind::Sick => run_with(plan, sick::world),
+        Kind::Turns => run_with(plan, turns::world),
     }
 }
 
@@ -154,7 +155,8 @@ pub(crate) async fn work(
             })
         });
     let faults = (0..2).map(|number| faults(plan, record, fleet, part(2, number), end));
-    tokio::join!(join_all(clients), join_all(faults));
+    let list_faults = list_faults(record, fleet, part(3, 0), end);
+    tokio::join!(join_all(clients), join_all(faults), list_faults);
 }
 
 /// Readers come without a pause, so that the lock is never free. A writer must still get it.

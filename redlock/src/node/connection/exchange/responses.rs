@@ -177,9 +177,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
             // deleted the key, and lost only its response. `NotHeld` would then tell the caller,
             // wrongly, that the lease was lost before the release. The number of listeners was in
             // the lost response, so report none.
-            reply @ Reply::NotHeld if is_release && pending.is_retry() => {
-                *reply = Reply::Released { listeners: 0 }
-            }
+            reply @ Reply::NotHeld if is_release && pending.is_retry() => *reply = Reply::RELEASED,
             // A retried acquire finds its own key if the server has rejected the release before it.
             // Report an error, because after `Held` the caller would not release the key.
             Reply::Held { value, .. } if pending.is_retry() && pending.has_claim_value(value) => {
@@ -189,7 +187,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
             }
             // Subtract this connection from the subscribers that the server has counted, if its
             // waiters want exactly these keys. The caller needs the number of other processes.
-            Reply::Released { listeners } if *listeners > 0 => {
+            Reply::Released { listeners, .. } if *listeners > 0 => {
                 let keys = pending.request.lock_keys();
                 *listeners -= usize::from(
                     self.state

@@ -166,7 +166,7 @@ impl Server {
             }
             (Request::Release { .. }, Some(holder)) if holder == value => {
                 self.keys.remove(key);
-                Reply::Released { listeners: 0 }
+                Reply::RELEASED
             }
             (_, Some(holder)) if holder == value => Reply::Done,
             _ => Reply::NotHeld,

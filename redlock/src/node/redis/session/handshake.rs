@@ -9,9 +9,9 @@ use redis::{Cmd, Value};
 use super::{
     CallResult, RELEASE_CHANNEL_PREFIX, RedisSession, Shards, is_lasting_rejection, to_node_error,
 };
-use crate::error::{FailureKind, NodeError};
+use crate::error::{Cause, FailureKind, NodeError};
 use crate::node::connection::{Call, HandshakeOptions, Session as _};
-use crate::node::redis::call::ReportTo;
+use crate::node::redis::call::{PROBE_KEY, ReportTo};
 use crate::node::redis::dialect::Dialect;
 use crate::node::redis::only_shard::OnlyShard;
 use crate::node::redis::script::{PLAIN_SCRIPT, SHARD_SCRIPT, Script};
@@ -42,6 +42,7 @@ impl RedisSession {
         options: &HandshakeOptions,
     ) -> Result<NodeInfo, NodeError> {
         self.shards = Shards::None;
+        self.check_login().await?;
         let FirstResponses {
             loader,
             loaded,
@@ -78,6 +79,22 @@ impl RedisSession {
         // The server has rejected the report of `max_ttl` along with the plain marker.
         let asking = self.send_info_and_report_max_ttl(options.max_ttl, ReportTo::AnyServer);
         reply::decode_info(&asking.await.map_err(to_node_error)?)
+    }
+
+    /// Fails if the server asks for a login. The script must not find that out, because such a
+    /// server hangs up on a command of over 16 kB without saying why. With RESP3, `HELLO` has
+    /// already shown that the login is accepted.
+    async fn check_login(&self) -> Result<(), NodeError> {
+        if self.dialect == Dialect::Resp3 {
+            return Ok(());
+        }
+        let mut probe = redis::cmd("GET");
+        probe.arg(PROBE_KEY);
+        match self.query(probe).await {
+            // Leave a missing permission to the handshake, which names all of them.
+            Err(error) if *error.cause() == Cause::Auth && !is_forbidden(&error) => Err(error),
+            _ => Ok(()),
+        }
     }
 
     /// Sends the handshake with `SCRIPT LOAD`, or with `EVAL` if only that works.
@@ -180,4 +197,11 @@ impl RedisSession {
             !is_lasting_rejection(&subscribed) && !is_lasting_rejection(&published)
         })
     }
+}
+
+fn is_forbidden(error: &NodeError) -> bool {
+    matches!(
+        error.kind(),
+        FailureKind::ForbiddenCommand | FailureKind::ForbiddenKey
+    )
 }

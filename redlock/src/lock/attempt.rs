@@ -159,7 +159,7 @@ impl AttemptFailure {
             tie,
             expects_notice: value_on_quorum(holders(), snapshot.responses.len())
                 .is_some_and(|holder| is_from_this_crate(holder) || is_reservation(holder)),
-            holder: holders().find(|it| !is_reservation(it)).map(<[u8]>::to_vec),
+            holder: holders().next().map(<[u8]>::to_vec),
         };
         Self {
             error,

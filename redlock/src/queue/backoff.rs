@@ -37,7 +37,7 @@ pub(crate) struct RetryHints {
     /// Whether the holder's release will wake the task. Other Redlock clients send no notice, and
     /// neither does a client that has won only a minority of the nodes.
     pub(crate) expects_notice: bool,
-    /// The value that holds the lock, on the first node that reports one that is no reservation.
+    /// The value that holds the lock, on the first node that reports one.
     pub(crate) holder: Option<Vec<u8>>,
 }
 
@@ -50,8 +50,8 @@ pub(super) struct Backoff {
     holder: Option<(Vec<u8>, Moment)>,
     /// How many attempts in a row have ended in a tie.
     ties: u32,
-    /// How many attempts have failed since the lock was last known to have a real holder.
-    collisions: u32,
+    /// How many attempts have answered a call that no release has caused.
+    pub(super) answered_calls: u32,
 }
 
 impl Default for Backoff {
@@ -60,7 +60,7 @@ impl Default for Backoff {
             max_pause: MIN_PAUSE,
             holder: None,
             ties: 0,
-            collisions: 0,
+            answered_calls: 0,
         }
     }
 }
@@ -74,7 +74,6 @@ impl Backoff {
         now: Moment,
         rng: &Rng,
     ) -> Duration {
-        self.collisions = self.collisions.saturating_add(1);
         if let Some(tie) = retry_hints.tie {
             if planted("ties-in-step") {
                 return rng.duration_between(MIN_PAUSE, 3 * MIN_PAUSE);
@@ -82,7 +81,7 @@ impl Backoff {
             let pause = tie.pause_before_retry(self.ties, rng);
             *self = Self {
                 ties: self.ties.saturating_add(1),
-                collisions: self.collisions,
+                answered_calls: self.answered_calls,
                 ..Self::default()
             };
             return pause;
@@ -107,7 +106,7 @@ impl Backoff {
     /// Returns how long to pause after a call that no release has caused. Failed attempts send such
     /// calls, so without a pause that grows, rivals could keep waking each other into collisions.
     pub(super) fn pause_after_call(&self, round_trip: Duration, rng: &Rng) -> Duration {
-        let round_trips = 2_u32.saturating_pow(self.collisions) - 1;
+        let round_trips = 2_u32.saturating_pow(self.answered_calls) - 1;
         let longest = round_trip.saturating_mul(round_trips);
         let longest = longest.min(MAX_SUBSCRIBED_PAUSE);
         rng.duration_between(longest / 2, longest)
@@ -117,9 +116,6 @@ impl Backoff {
     fn record_holder(&mut self, holder: Option<Vec<u8>>, now: Moment) {
         if self.holder.as_ref().map(|(value, _)| value) != holder.as_ref() {
             self.holder = holder.map(|value| (value, now));
-        } else if holder.is_some() {
-            // A rival would have a new value for each attempt.
-            self.collisions = 0;
         }
     }
 

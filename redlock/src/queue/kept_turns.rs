@@ -32,6 +32,9 @@ const TIMER_IDLE_TIMEOUT: Duration = Duration::from_millis(5);
 pub(super) struct KeptTurns {
     habits: KeyCache<Habit>,
     /// Each entry lasts as long as its timer.
+    ///
+    /// NOTE: release a claim before unlocking this. Otherwise a process that is exiting could find
+    /// neither the claim nor its release, and a request could get ahead of that release.
     turns: Mutex<BTreeMap<Keys, KeptTurn>>,
 }
 
@@ -81,10 +84,12 @@ impl WaitQueue {
             lease: Some(lease.clone()),
             dropped_at: now,
         };
-        let earlier = self.kept_turns.turns.lock().insert(Arc::clone(keys), turn);
-        match earlier {
-            Some(earlier) => self.release_kept(earlier.lease),
-            None => self.start_turn_timer(keys, &runtime),
+        let mut turns = self.kept_turns.turns.lock();
+        if let Some(earlier) = turns.insert(Arc::clone(keys), turn) {
+            self.release_kept(earlier.lease);
+        } else {
+            drop(turns);
+            self.start_turn_timer(keys, &runtime);
         }
         true
     }
@@ -98,10 +103,8 @@ impl WaitQueue {
         now: Moment,
     ) -> Option<Lease> {
         let KeptTurns { habits, turns } = &self.kept_turns;
-        let kept = turns
-            .lock()
-            .get_mut(keys)
-            .and_then(|turn| turn.lease.take());
+        let mut turns = turns.lock();
+        let kept = turns.get_mut(keys).and_then(|turn| turn.lease.take());
         habits.update(&**keys, |habit| {
             let dropped_at = habit?.dropped_at;
             let is_loop = kept.is_some() || now.since(dropped_at) < LOOP_GAP;
@@ -112,9 +115,10 @@ impl WaitQueue {
         });
         let Some(next) = kept.as_ref().and_then(|it| it.lease_for_next_task(options)) else {
             self.release_kept(kept);
-            self.end_kept_turns_on(keys);
+            self.release_kept_on(&mut turns, keys);
             return None;
         };
+        drop(turns);
         self.record_holder(&next);
         metrics::increment_counter("redlock_handovers_total", None, 1);
         Some(next)
@@ -122,19 +126,21 @@ impl WaitQueue {
 
     /// Releases the kept claims that include one of `keys`, which must be sorted.
     pub(crate) fn end_kept_turns_on(self: &Arc<Self>, keys: &[String]) {
-        self.end_kept_turns_where(|key| keys.binary_search(key).is_ok());
+        self.release_kept_on(&mut self.kept_turns.turns.lock(), keys);
     }
 
-    /// Releases all kept claims.
+    /// Releases all kept claims. A later drop starts a new timer, which notices if its runtime is
+    /// already shutting down.
     pub(crate) fn end_kept_turns(self: &Arc<Self>) {
-        self.end_kept_turns_where(|_| true);
+        let mut turns = self.kept_turns.turns.lock();
+        while let Some((_, turn)) = turns.pop_first() {
+            self.release_kept(turn.lease);
+        }
     }
 
-    /// NOTE: send the releases before unlocking `turns`. Otherwise a process that is exiting could
-    /// find neither the claim nor its release, and a request could get ahead of that release.
-    fn end_kept_turns_where(self: &Arc<Self>, is_wanted: impl Fn(&String) -> bool) {
-        for (keys, turn) in self.kept_turns.turns.lock().iter_mut() {
-            if keys.iter().any(&is_wanted) {
+    fn release_kept_on(self: &Arc<Self>, turns: &mut BTreeMap<Keys, KeptTurn>, wanted: &[String]) {
+        for (keys, turn) in turns {
+            if keys.iter().any(|key| wanted.binary_search(key).is_ok()) {
                 self.release_kept(turn.lease.take());
             }
         }
@@ -142,11 +148,7 @@ impl WaitQueue {
 
     fn release_kept(self: &Arc<Self>, lease: Option<Lease>) {
         if let Some(lease) = lease {
-            let options = ReleaseOptions {
-                can_hand_over: true,
-                ..ReleaseOptions::default()
-            };
-            self.hand_over_or_release(&lease, options, self.nodes.clock.now());
+            self.hand_over_or_release(&lease, ReleaseOptions::default(), self.nodes.clock.now());
         }
     }
 

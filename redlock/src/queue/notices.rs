@@ -23,7 +23,17 @@ pub(super) struct Subscription {
     /// The nodes that have confirmed it.
     confirmed: BTreeSet<usize>,
     /// The claim that this process released last. The notices of that release are ignored.
-    pub(super) released: Option<Arc<Claim>>,
+    released: Option<Arc<Claim>>,
+    /// The nodes that have sent other notices since. One is no proof of another process's turn,
+    /// because a slow node may still be reporting this process's earlier releases.
+    heard_from: BTreeSet<usize>,
+}
+
+impl Subscription {
+    pub(super) fn record_own_release(&mut self, claim: &Arc<Claim>) {
+        self.released = Some(Arc::clone(claim));
+        self.heard_from.clear();
+    }
 }
 
 impl WaitQueue {
@@ -91,12 +101,18 @@ impl WaitQueue {
     fn on_notice(&self, keys: &Keys, node: usize, notice: &ReleaseNotice<'_>) {
         let now = self.nodes.clock.now();
         wake(self.with_queue(keys, |queue| {
-            let released = &queue.subscription.as_ref()?.released;
+            let Subscription {
+                released,
+                heard_from,
+                ..
+            } = &mut **queue.subscription.as_mut()?;
             let is_own = |own: &Arc<Claim>| own.value().as_bytes() == notice.value;
             if released.as_ref().is_some_and(is_own) {
                 return None;
             }
-            self.pauses.end_streak(keys, now);
+            if heard_from.insert(node) && heard_from.len() == self.nodes.quorum() {
+                self.pauses.end_streak(keys, now);
+            }
             let waiting = queue.waiting.as_mut()?;
             let is_release = !notice.value.is_empty();
             if is_release {

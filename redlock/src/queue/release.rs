@@ -124,7 +124,7 @@ impl WaitQueue {
                 return None;
             }
             if let Some(subscription) = &mut queue.subscription {
-                subscription.released = Some(Arc::clone(lease.claim()));
+                subscription.record_own_release(lease.claim());
             }
             let waiting = queue.waiting.get_or_insert_default();
             waiting.releasing_since = Some(now);

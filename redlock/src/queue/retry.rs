@@ -20,6 +20,8 @@ pub(super) struct RetrySchedule {
     due_by_notice: Option<Moment>,
     /// The nodes that have reported a release and called this process since then.
     released_on: BTreeSet<usize>,
+    /// Whether a call without a release has come since then.
+    was_called: bool,
     /// How long a quorum took to respond when the last attempt began.
     round_trip: Duration,
 }
@@ -58,6 +60,8 @@ impl RetrySchedule {
         self.expected = ExpectedLockState::Asked(deadline);
         self.due_by_notice = None;
         self.released_on.clear();
+        let calls = &mut self.backoff.answered_calls;
+        *calls = calls.saturating_add(std::mem::take(&mut self.was_called).into());
         self.round_trip = round_trip.max(MIN_PAUSE);
     }
 
@@ -99,8 +103,9 @@ impl RetrySchedule {
         }
     }
 
-    /// Records that another process's attempt has called this one.
+    /// Records that another process has called this one without releasing the lock.
     pub(super) fn record_call(&mut self, rng: &Rng, now: Moment) {
+        self.was_called = true;
         let pause = self.backoff.pause_after_call(self.round_trip, rng);
         self.ask_no_later_than(now.after(pause));
     }

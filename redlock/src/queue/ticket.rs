@@ -268,6 +268,9 @@ impl<'a> Ticket<'a> {
         let now = self.now();
         if matches!(error, LockError::Contended { .. }) {
             self.queue.contention.record_other_holder(self.keys, now);
+        } else {
+            // A process that cannot reach a quorum must not keep the lock from those that can.
+            self.give_up_place();
         }
         // Keep a reader polling instead of relying on a release notice. It may be blocked by a
         // waiting writer, which sends no notice if it gives up.
@@ -289,6 +292,13 @@ impl<'a> Ticket<'a> {
                 waiting.retry.schedule_after_failure(now.after(pause));
             }
         });
+    }
+
+    fn give_up_place(&self) {
+        let take_rank = |queue: &mut ResourceQueue| queue.waiting.as_mut()?.rank.take();
+        if let Some(rank) = self.queue.with_queue(self.keys, take_rank) {
+            self.queue.give_up_place(self.keys, rank);
+        }
     }
 
     /// Wakes the task whose turn it is, unless this process holds the resource.

@@ -64,12 +64,14 @@ with_lists = function(name, operation, place)
 
   -- Stores `text` as the list, for `list.ttl`.
   local function write(list, text)
+    -- The server would format a number as a double, which is slow.
+    local ttl = string.format('%d', list.ttl)
     if text == list.text and list.ttl ~= list.left then
-      try('PEXPIRE', list.list_key, list.ttl)
+      try('PEXPIRE', list.list_key, ttl)
     elseif text ~= list.text and text == '' then
       try('DEL', list.list_key)
     elseif text ~= list.text then
-      try('SET', list.list_key, text:sub(1, MAX_PLACES * WIDTH), 'PX', list.ttl)
+      try('SET', list.list_key, text:sub(1, MAX_PLACES * WIDTH), 'PX', ttl)
     end
   end
 
@@ -84,19 +86,19 @@ with_lists = function(name, operation, place)
   end
 
   -- Removes the request's place. Calls the next waiter if this one was first, or if the request
-  -- `has_freed` the lock key. Returns the number of subscribers.
-  local function leave(list, value, has_freed)
+  -- has freed the lock key from the value `released`. Returns the number of subscribers.
+  local function leave(list, released)
     local rest = list.ahead .. list.behind
     local was_first = list.is_listed and list.ahead == ''
-    local calls = rest ~= '' and (was_first or has_freed)
+    local calls = rest ~= '' and (was_first or released)
     if calls then
       list.ttl = was_first and LIST_TTL or list.ttl
-      if has_freed or not holder(list.key) then
+      if released or not holder(list.key) then
         list.ttl = math.min(list.ttl, reservation(rest))
       end
     end
     write(list, rest)
-    return (calls or has_freed) and call_first(list, rest, value) or 0
+    return (calls or released) and call_first(list, rest, released or '') or 0
   end
 
   -- Runs the acquire, unless a free lock key is reserved for an older waiter. That is reported as
@@ -134,7 +136,7 @@ with_lists = function(name, operation, place)
         list.ttl = LIST_TTL
         write(list, list.behind)
       else
-        leave(list, '', false)
+        leave(list)
       end
     end
     return reply
@@ -160,7 +162,7 @@ with_lists = function(name, operation, place)
     local reply = operation(first, last, { count = params.count, ttl = params.ttl }, value)
     for _, list in ipairs(lists) do
       local has_freed = list.was_held and not holder(list.key)
-      listeners = math.max(listeners, leave(list, value, has_freed))
+      listeners = math.max(listeners, leave(list, has_freed and value))
       if #list.ahead + #list.behind > #longest then
         longest = list.ahead .. list.behind
       end

@@ -112,7 +112,7 @@ impl<'a> ListedRequest<'a> {
             } else if is_granted && place.kind != WaiterKind::Reader {
                 self.write(list.key, list.behind, LIST_TTL);
             } else {
-                self.leave(&list, "", false);
+                self.leave(&list, None);
             }
         }
         Ok(reply)
@@ -144,7 +144,7 @@ impl<'a> ListedRequest<'a> {
         let (mut listeners, mut waiters) = (0, Vec::new());
         for list in lists {
             let has_freed = list.was_held && !self.is_held(list.key);
-            listeners = listeners.max(self.leave(&list, self.claim.value(), has_freed));
+            listeners = listeners.max(self.leave(&list, has_freed.then(|| self.claim.value())));
             if list.others().len() > waiters.len() {
                 waiters = list.others();
             }
@@ -207,9 +207,10 @@ impl<'a> ListedRequest<'a> {
         }
     }
 
-    /// Removes the request's place, and calls the next waiter if it is that one's turn. Returns the
-    /// number of subscribers.
-    fn leave(&mut self, list: &List<'_>, value: &str, has_freed: bool) -> usize {
+    /// Removes the request's place, and calls the next waiter if it is that one's turn. `released`
+    /// is the value that has left the lock key, if any. Returns the number of subscribers.
+    fn leave(&mut self, list: &List<'_>, released: Option<&str>) -> usize {
+        let has_freed = released.is_some();
         let rest = list.others();
         let was_first = list.is_listed && list.ahead.is_empty();
         let called = rest.first().filter(|_| was_first || has_freed);
@@ -221,7 +222,7 @@ impl<'a> ListedRequest<'a> {
         }
         self.write(list.key, rest.clone(), ttl);
         if called.is_some() || has_freed {
-            self.call_first(list.key, &rest, value)
+            self.call_first(list.key, &rest, released.unwrap_or_default())
         } else {
             0
         }

@@ -138,3 +138,38 @@ async fn a_kept_turn_blocks_no_other_request_of_its_process() {
         assert!(next.is_ok_and(|next| next.fence() > token), "{number}");
     }
 }
+
+/// A runtime drops its tasks in an order that depends on their ids.
+#[test]
+fn a_guard_that_is_dropped_with_its_runtime_keeps_no_turn() {
+    for earlier_tasks in 0..8 {
+        let node = SimNode::new("a");
+        let manager = || Redlock::builder().node(node.clone()).build().unwrap();
+        let redlock = manager();
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+        runtime.block_on(async {
+            let rival = Rival::start(manager(), true);
+            sleep(WORK).await;
+            let mut guard = redlock.lock("job").await.unwrap();
+            let mut last_token = 0;
+            while guard.fence().get() != last_token + 1 {
+                last_token = guard.fence().get();
+                sleep(WORK).await;
+                drop(guard);
+                guard = redlock.lock("job").await.unwrap();
+            }
+            drop(rival);
+            for _ in 0..earlier_tasks {
+                tokio::spawn(async {});
+            }
+            tokio::spawn(async move {
+                let _guard = guard;
+                std::future::pending::<()>().await;
+            });
+            tokio::task::yield_now().await;
+        });
+        drop(runtime);
+        assert!(node.is_empty(), "{earlier_tasks}");
+    }
+}

@@ -280,11 +280,53 @@ async fn a_busy_process_lets_a_distant_waiter_in_even_if_no_list_can_be_written(
     for node in &nodes {
         node.reject_writes_to_lists(true);
     }
+    let (busy, links) = linked_process(&nodes, 1);
+    // The notices of its own releases reach it late from this node.
+    links[2].set(SimNetwork::new().latency(millis(30)..=millis(30)));
     let mut contest = Contest::default();
-    contest.add(process(&nodes, 1), ONE_NAME, None);
+    contest.add(busy, ONE_NAME, None);
     let distant = builder_at(&nodes, millis(20)).build().unwrap();
     for _ in 0..5 {
         sleep(millis(333)).await;
         drop(distant.lock("job").wait(3 * SECOND).await.unwrap());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_older_waiter_that_reaches_no_quorum_does_not_keep_others_from_a_free_lock() {
+    let nodes = three_nodes();
+    let [holder, healthy] = processes(&nodes);
+    let (cut, links) = linked_process(&nodes, 2);
+    let guard = holder.lock("job").await.unwrap();
+    // The requests overlap, so each one inherits the place of the one before.
+    let mut requests = JoinSet::new();
+    for number in 0..200 {
+        let request = cut.lock("job").wait(millis(200));
+        requests.spawn(sleep(number * millis(50)).then(|()| request));
+    }
+    sleep(20 * LATENCY).await;
+    let waiting = line_up(healthy.lock("job")).await;
+    nodes[2].stop();
+    cut_off(&links[1..2]);
+    links[1].reset();
+    sleep(SECOND).await;
+    drop(guard);
+    timeout(millis(250), waiting).await.unwrap().unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiters_do_not_spin_next_to_a_holder_of_a_bare_quorum() {
+    let reader: Request = |redlock| redlock.lock_shared("job");
+    for requests in [[reader, reader], [reader, ONE_NAME], [ONE_NAME, ONE_NAME]] {
+        let nodes = three_nodes();
+        let waiters = processes::<2>(&nodes);
+        let _guard = process(&nodes[..2], 9).lock("job").await.unwrap();
+        let mut waiting = Vec::new();
+        for (redlock, request) in waiters.iter().zip(requests) {
+            waiting.push(line_up(request(redlock)).await);
+        }
+        sleep(10 * SECOND).await;
+        let attempts = nodes[2].counts().grants;
+        assert!(attempts < 150, "{attempts} attempts");
     }
 }

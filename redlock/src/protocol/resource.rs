@@ -223,7 +223,7 @@ impl<S: AsRef<str>> FromIterator<S> for Resource {
 ///
 /// Each attempt uses its own value, so a late grant for an old attempt can neither block nor
 /// release a new one.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claim {
     keys: Arc<[String]>,
     counters: Names,

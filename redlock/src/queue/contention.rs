@@ -76,6 +76,12 @@ impl Contention {
             .is_some_and(|rivals| rivals.are_all_loops)
     }
 
+    /// Whether this process's last release of `keys` found other processes in the list.
+    pub(super) fn has_listed_rivals(&self, keys: &[String], now: Moment) -> bool {
+        self.recent_rivals(keys, now)
+            .is_some_and(|rivals| rivals.last_stamp > 0)
+    }
+
     /// Returns the smallest stamp that lines up behind all who waited at this process's last
     /// release. By its time of day alone, a process would keep overtaking one with a fast clock.
     pub(super) fn min_stamp(&self, keys: &[String], now: Moment) -> u64 {

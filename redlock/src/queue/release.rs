@@ -56,7 +56,11 @@ impl WaitQueue {
             metrics::increment_counter("redlock_handovers_total", None, 1);
             return None;
         }
-        let (claim, claimed_at) = (lease.claim(), lease.claimed_at());
+        let claimed_at = lease.claimed_at();
+        let claim = &match successor {
+            Successor::AwaitedRelease => self.claim_that_calls_waiters(lease, now),
+            _ => Arc::clone(lease.claim()),
+        };
         // Readers need no pause, because a waiting writer keeps new readers out.
         if !claim.is_shared() && !self.nodes.quorum_publishes_releases() {
             self.pauses
@@ -100,6 +104,22 @@ impl WaitQueue {
                 ttl: Duration::ZERO,
             })
         });
+    }
+
+    /// Returns the claim of `lease`. If that has ignored the lists although others may wait,
+    /// returns a copy with a place, so that its release calls the first of them.
+    fn claim_that_calls_waiters(&self, lease: &Lease, now: Moment) -> Arc<Claim> {
+        let claim = lease.claim();
+        let held_for = now.since(lease.claimed_at());
+        if claim.place().is_some()
+            || !self
+                .contention
+                .may_be_wanted_by_others(claim.keys(), held_for, now)
+        {
+            return Arc::clone(claim);
+        }
+        let place = Place::new(Rank::new(0, 0), WaiterKind::Writer, Duration::ZERO);
+        Arc::new(Claim::clone(claim).with_place(Some(place)))
     }
 
     fn choose_successor(&self, lease: &Lease, can_hand_over: bool, now: Moment) -> Successor {

@@ -25,6 +25,9 @@ pub(super) const TURN_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How late a task's check may be before the task is assumed to be no longer polled.
 pub(super) const TURN_CHECK_GRACE_PERIOD: Duration = Duration::from_millis(250);
 
+/// How long a task of `lock_any` waits without a place, unless others are listed.
+const MAX_UNLISTED_WAIT: Duration = Duration::from_millis(20);
+
 /// Whether a task may ask the nodes for a resource.
 pub(super) enum AskDecision {
     Ask {
@@ -135,16 +138,24 @@ impl<'a> Ticket<'a> {
     /// attempt has to line up, because other processes want the lock.
     pub(super) fn start_attempt(&self, deadline: Moment, now: Moment) -> Option<Rank> {
         let round_trip = self.queue.nodes.quorum_round_trip();
-        let has_lists = self.queue.nodes.quorum_publishes_releases();
+        let may_line_up = self.queue.nodes.quorum_publishes_releases() && !self.skips_lists(now);
         self.queue.with_queue(self.keys, |queue| {
             let is_subscribed = queue.subscription.is_some();
             let waiting = queue.waiting.get_or_insert_default();
             waiting.retry.start_attempt(deadline, round_trip);
-            if waiting.rank.is_none() && has_lists && (is_subscribed || self.is_contended(now)) {
+            if waiting.rank.is_none() && may_line_up && (is_subscribed || self.is_contended(now)) {
                 waiting.rank = Some(self.new_rank(now));
             }
             waiting.rank
         })
+    }
+
+    /// Whether a task of `lock_any` still does without a place. It would have to join and leave the
+    /// list of each name, which costs more than a short wait gains by it.
+    fn skips_lists(&self, now: Moment) -> bool {
+        self.waiter.has_alternatives
+            && now.since(self.waiter.arrived_at) < MAX_UNLISTED_WAIT
+            && !self.queue.contention.has_listed_rivals(self.keys, now)
     }
 
     fn new_rank(&self, now: Moment) -> Rank {

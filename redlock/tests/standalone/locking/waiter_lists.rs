@@ -330,3 +330,19 @@ async fn waiters_do_not_spin_next_to_a_holder_of_a_bare_quorum() {
         assert!(attempts < 150, "{attempts} attempts");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_loop_over_any_name_and_a_distant_waiter_give_way_to_each_other() {
+    let any: Request = |redlock| redlock.lock_any(["job", "held"]);
+    for (busy, distant_request) in [(any, ONE_NAME), (ONE_NAME, any), (any, any)] {
+        let nodes = three_nodes();
+        let _held = process(&nodes, 8).lock("held").await.unwrap();
+        let mut contest = Contest::default();
+        contest.add(process(&nodes, 1), busy, None);
+        let distant = builder_at(&nodes, millis(20)).build().unwrap();
+        for _ in 0..5 {
+            sleep(millis(333)).await;
+            drop(distant_request(&distant).wait(millis(400)).await.unwrap());
+        }
+    }
+}

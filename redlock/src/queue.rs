@@ -21,7 +21,7 @@ mod tickets;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -59,6 +59,8 @@ pub(crate) struct WaitQueue {
     /// Whether `lock_any` has ever been used. Its tasks wait for any release that is in flight, so
     /// from then on every release is awaited.
     has_lock_any: AtomicBool,
+    /// Whether waiting requests line up even without any sign of contention.
+    always_lines_up: AtomicBool,
 }
 
 /// The queue for one resource. It is kept small, because every held lease has one.
@@ -99,7 +101,17 @@ impl WaitQueue {
             pauses: FairnessPauses::default(),
             queues: Mutex::default(),
             has_lock_any: AtomicBool::new(false),
+            always_lines_up: AtomicBool::new(false),
         })
+    }
+
+    pub(crate) fn always_line_up(&self) {
+        self.always_lines_up.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether a request for `keys` has to respect the lists of waiters from its first attempt on.
+    fn expects_rivals(&self, keys: &Keys, now: Moment) -> bool {
+        self.always_lines_up.load(Ordering::Relaxed) || self.contention.is_contended(keys, now)
     }
 
     /// Records a `lease` that was won without waiting in the queue.

@@ -35,6 +35,13 @@ impl Redlock {
         )
     }
 
+    /// From now on, lets waiting requests line up behind other processes with their first attempt.
+    /// This exists for the `redlock` command, which would never learn that a name is contended.
+    #[doc(hidden)]
+    pub fn always_line_up(&self) {
+        self.shared.queue.always_line_up();
+    }
+
     /// Requests a lock, failing instead of waiting if it is already held.
     ///
     /// This usually takes a single attempt. However, clients that ask at the same moment can split

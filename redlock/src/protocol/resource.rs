@@ -47,7 +47,7 @@ pub(crate) fn reserved_key_error(key: &str) -> Option<String> {
         let [fence, wanted, waiters, marker] = RESERVED_KEY_PREFIXES;
         format!(
             "`{MAX_TTL_KEY}`, `{fence}…`, `{wanted}…`, `{waiters}…` and `{marker}…` hold \
-             fencing tokens and settings, and cannot be locked"
+             fencing tokens and other internal data, and cannot be locked"
         )
     })
 }

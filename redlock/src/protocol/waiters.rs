@@ -6,7 +6,7 @@
 use std::fmt;
 use std::time::Duration;
 
-/// The start of the value that a node reports as the holder of a free key that is reserved for an
+/// The start of the value that a node reports as the holder of a key that is reserved for an
 /// older waiter. NOTE: `waiters.lua` has its own copy of this value, and of the format of a place.
 pub(crate) const RESERVED_PREFIX: &str = "redlock:reserved:";
 /// The start of a list's key, which continues with the lock key and a closing brace.

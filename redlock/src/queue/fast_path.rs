@@ -18,15 +18,13 @@ pub(crate) struct FastPathAttempt<'a> {
 
 impl WaitQueue {
     /// Lets a writer ask the nodes for `keys` without queueing. Returns `None` if this process is
-    /// already using the keys, or if other processes want them.
+    /// already using the keys, or if other processes may want them.
     pub(crate) fn start_fast_path<'a>(
         &'a self,
         keys: &'a Keys,
         now: Moment,
     ) -> Option<FastPathAttempt<'a>> {
-        if self.contention.is_contended(keys, now)
-            || self.pauses.remaining_pause(keys, now).is_some()
-        {
+        if self.expects_rivals(keys, now) || self.pauses.remaining_pause(keys, now).is_some() {
             return None;
         }
         let until = self.attempt_deadline(now).after(TURN_CHECK_GRACE_PERIOD);

@@ -135,15 +135,16 @@ impl<'a> Ticket<'a> {
     }
 
     /// Records the start of an attempt that will end by `deadline`. Returns the queue's rank if the
-    /// attempt has to line up, because other processes want the lock.
+    /// attempt has to line up, because other processes may want the lock.
     pub(super) fn start_attempt(&self, deadline: Moment, now: Moment) -> Option<Rank> {
         let round_trip = self.queue.nodes.quorum_round_trip();
         let may_line_up = self.queue.nodes.quorum_publishes_releases() && !self.skips_lists(now);
         self.queue.with_queue(self.keys, |queue| {
-            let is_subscribed = queue.subscription.is_some();
+            let may_be_wanted =
+                queue.subscription.is_some() || self.queue.expects_rivals(self.keys, now);
             let waiting = queue.waiting.get_or_insert_default();
             waiting.retry.start_attempt(deadline, round_trip);
-            if waiting.rank.is_none() && may_line_up && (is_subscribed || self.is_contended(now)) {
+            if waiting.rank.is_none() && may_line_up && may_be_wanted {
                 waiting.rank = Some(self.new_rank(now));
             }
             waiting.rank

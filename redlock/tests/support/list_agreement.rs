@@ -177,7 +177,7 @@ async fn real_lists(server: &RedisServer) -> Vec<Option<(String, bool)>> {
     for key in KEYS.map(|key| format!("redlock:waiters:{{{key}}}")) {
         let list = command(server, &["GET", &key]).await;
         let left = command(server, &["PTTL", &key]).await.int().unwrap();
-        assert!(left <= 3_000 && left != -1, "{key} lasts {left} ms");
+        assert!(left <= 2_000 && left != -1, "{key} lasts {left} ms");
         lists.push(list.text().map(|list| (list.to_owned(), left <= 1_000)));
     }
     lists

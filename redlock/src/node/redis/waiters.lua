@@ -24,7 +24,7 @@
 
 -- Wraps `operation`, which acquires or releases, for a request that has this `place`.
 with_lists = function(name, operation, place)
-  local WIDTH, RANK_WIDTH, MAX_PLACES, LIST_TTL = 28, 24, 256, 3000
+  local WIDTH, RANK_WIDTH, MAX_PLACES, LIST_TTL = 28, 24, 256, 2000
   local rank, is_reader = place:sub(1, RANK_WIDTH), place:sub(-1) == 'r'
 
   -- Reads the list of a lock key, and splits it into the places ahead of this request and those
@@ -101,15 +101,19 @@ with_lists = function(name, operation, place)
     return (calls or released) and call_first(list, rest, released or '') or 0
   end
 
-  -- Runs the acquire, unless a free lock key is reserved for an older waiter. That is reported as
-  -- the holder `redlock:reserved:` followed by the first place.
+  -- Runs the acquire, unless an older waiter goes first and the request could otherwise get the
+  -- lock key, because it is free or only readers meet. That is reported as the holder
+  -- `redlock:reserved:` followed by the first place.
   local function ask(first, last, params, value, proposal)
     local lists, reply, keeps_a_place = read_all(first, last), nil, false
     local has_older_rival, has_younger_writer = false, false
-    for _, list in ipairs(lists) do
+    for number, list in ipairs(lists) do
       local is_behind = list.ahead:find(is_reader and '[wl]' or '.')
-      if is_behind and not list.was_held then
-        if list.ttl > reservation(list.ahead) then
+      -- Readers could join until the writer that waits for them has set its key.
+      local can_join = is_reader and tostring(list.was_held):find('^redlock:shared\n')
+        and not holder(KEYS[first + number - 1 + 2 * params.count])
+      if is_behind and (can_join or not list.was_held) then
+        if not can_join and list.ttl > reservation(list.ahead) then
           -- The key has expired, or was released by a client that calls nobody.
           list.ttl = reservation(list.ahead)
           call_first(list, list.ahead, '')

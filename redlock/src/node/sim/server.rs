@@ -9,13 +9,13 @@ use tokio::time::Instant;
 
 use super::counters::{CounterTtl, Counters};
 use super::marker::SimMarker;
-use super::waiters::{ListedRequest, WaiterLists};
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::{Marker, NodeInfo, Reply, Request, Response};
 use crate::protocol::fencing::{FencingToken, counter_key, raised_counter};
 use crate::protocol::limits::{millis_rounded_up, reported_max_ttl_lifetime};
 use crate::protocol::resource::Claim;
+use crate::protocol::waiters::Place;
 
 /// Counts of what has happened to a node and its connections so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -64,6 +64,15 @@ pub(super) struct Server {
     subscriptions: Vec<Subscription>,
     /// Notices that are not delivered yet; see [`deliver_notices`].
     notices: Vec<(ReleaseCallback, String, String)>,
+}
+
+/// The lists of waiters on one node.
+#[derive(Default)]
+pub(super) struct WaiterLists {
+    /// The places for each lock key, and when they expire.
+    pub(super) lists: BTreeMap<String, (Vec<Place>, Duration)>,
+    /// Whether every command that would change a list fails.
+    pub(super) rejects_writes: bool,
 }
 
 /// The client that has sent a request.
@@ -302,17 +311,8 @@ impl Server {
             self.counters.start_call(now, caller.time);
             self.marker.note_use();
         }
-        let Some((claim, place)) = request.claim().zip(request.place()) else {
-            return self.apply_to_keys(request, now, caller);
-        };
-        let mut listed = ListedRequest {
-            server: self,
-            claim,
-            place,
-            now,
-            caller,
-        };
-        listed.apply(request)
+        self.apply_if_listed(request, now, caller)
+            .unwrap_or_else(|| self.apply_to_keys(request, now, caller))
     }
 
     /// Applies a `request` without regard to the lists of waiters.

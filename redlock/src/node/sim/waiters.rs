@@ -1,25 +1,16 @@
 //! The simulated node's lists of waiters, under the rules of `waiters.lua`.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::server::{Caller, Server};
 use crate::node::{Reply, Request, Response};
+use crate::protocol::lock_value::SHARED_LOCK_PREFIX;
 use crate::protocol::resource::Claim;
 use crate::protocol::waiters::{Place, RESERVED_PREFIX, WaiterKind};
 
 const MAX_PLACES: usize = 256;
-const LIST_TTL: Duration = Duration::from_secs(3);
-
-/// The lists of one node.
-#[derive(Default)]
-pub(super) struct WaiterLists {
-    /// The places for each lock key, and when they expire.
-    pub(super) lists: BTreeMap<String, (Vec<Place>, Duration)>,
-    /// Whether every command that would change a list fails.
-    pub(super) rejects_writes: bool,
-}
+const LIST_TTL: Duration = Duration::from_secs(2);
 
 /// The list of one lock key, as one request finds it.
 struct List<'a> {
@@ -32,12 +23,38 @@ struct List<'a> {
 }
 
 /// A request that has a place, and the server that runs it.
-pub(super) struct ListedRequest<'a> {
-    pub(super) server: &'a mut Server,
-    pub(super) claim: &'a Arc<Claim>,
-    pub(super) place: Place,
-    pub(super) now: Duration,
-    pub(super) caller: Caller,
+struct ListedRequest<'a> {
+    server: &'a mut Server,
+    claim: &'a Arc<Claim>,
+    place: Place,
+    now: Duration,
+    caller: Caller,
+}
+
+impl Server {
+    /// Applies `request` at the node's time `now`, if it has a place.
+    pub(super) fn apply_if_listed(
+        &mut self,
+        request: &Request,
+        now: Duration,
+        caller: Caller,
+    ) -> Option<Response> {
+        let (claim, place) = request.claim().zip(request.place())?;
+        let mut listed = ListedRequest {
+            server: self,
+            claim,
+            place,
+            now,
+            caller,
+        };
+        Some(match request {
+            Request::Release {
+                notify: true, keep, ..
+            } => listed.finish(*keep),
+            Request::Release { .. } => listed.undo(request),
+            _ => listed.ask(request),
+        })
+    }
 }
 
 impl List<'_> {
@@ -67,25 +84,17 @@ impl List<'_> {
 }
 
 impl<'a> ListedRequest<'a> {
-    pub(super) fn apply(&mut self, request: &Request) -> Response {
-        match request {
-            Request::Release {
-                notify: true, keep, ..
-            } => self.finish(*keep),
-            Request::Release { .. } => self.undo(request),
-            _ => self.ask(request),
-        }
-    }
-
-    /// Runs the `acquire`, unless a free key is reserved for an older waiter.
+    /// Runs the `acquire`, unless an older waiter goes first.
     fn ask(&mut self, acquire: &Request) -> Response {
         let place = self.place;
         let mut lists = self.read_all();
         let mut refusal = None;
-        for list in &mut lists {
-            if list.is_behind_rival(place) && !list.was_held {
+        for (number, list) in lists.iter_mut().enumerate() {
+            let mark = self.claim.marks().get(number);
+            let can_join = self.is_shared(list.key) && mark.is_some_and(|it| !self.is_held(it));
+            if list.is_behind_rival(place) && (can_join || !list.was_held) {
                 let first = list.ahead[0];
-                if list.ttl > first.reservation {
+                if !can_join && list.ttl > first.reservation {
                     list.ttl = first.reservation;
                     self.call_first(list.key, &list.ahead, "");
                 }
@@ -170,6 +179,11 @@ impl<'a> ListedRequest<'a> {
 
     fn is_held(&self, key: &str) -> bool {
         self.server.keys.contains_key(key)
+    }
+
+    fn is_shared(&self, key: &str) -> bool {
+        let held = self.server.keys.get(key);
+        held.is_some_and(|(value, _)| value.starts_with(SHARED_LOCK_PREFIX))
     }
 
     fn read_all(&self) -> Vec<List<'a>> {

@@ -114,7 +114,7 @@ async fn processes_that_pause_between_their_locks_do_not_leave_the_lock_idle() {
 #[tokio::test(start_paused = true)]
 async fn waiters_that_die_freeze_or_are_cancelled_cost_the_others_one_short_gap() {
     for (fate, max_gap) in [("die", 125), ("freeze", 125), ("cancel", 6)] {
-        for hold in [0, 40, 700, 2_950, 5_000].map(millis) {
+        for hold in [0, 40, 700, 1_900, 5_000].map(millis) {
             let nodes = three_nodes();
             let [holder, next, last] = processes(&nodes);
             let doomed = [3, 4].map(|seed| linked_process(&nodes, seed));
@@ -345,4 +345,35 @@ async fn a_loop_over_any_name_and_a_distant_waiter_give_way_to_each_other() {
             drop(distant_request(&distant).wait(millis(400)).await.unwrap());
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_process_that_always_lines_up_does_not_overtake_with_its_first_request() {
+    let nodes = three_nodes();
+    let [holder, newcomer] = processes(&nodes);
+    let distant = builder_at(&nodes, millis(20)).build().unwrap();
+    let guard = holder.lock("job").await.unwrap();
+    let waiting = line_up(distant.lock("job")).await;
+    sleep(SECOND).await;
+    guard.release().await.unwrap();
+    newcomer.always_line_up();
+    let late = line_up(newcomer.lock("job")).await;
+    let _guard = timeout(SECOND, waiting).await.unwrap().unwrap();
+    assert!(!late.is_finished());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_does_not_join_an_older_one_ahead_of_the_writer_between_them() {
+    let nodes = three_nodes();
+    let [holder, first, writer, last] = processes(&nodes);
+    let guard = holder.lock("job").await.unwrap();
+    let first = line_up(first.lock_shared("job")).await;
+    let writer = line_up(writer.lock("job")).await;
+    let last = line_up(last.lock_shared("job")).await;
+    drop(guard);
+    let guard = first.await.unwrap();
+    sleep(5 * SECOND).await;
+    drop(guard);
+    let _guard = timeout(SECOND, writer).await.unwrap().unwrap();
+    assert!(!last.is_finished());
 }

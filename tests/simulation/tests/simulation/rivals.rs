@@ -89,6 +89,10 @@ pub(crate) async fn world(plan: &Plan, record: &Record) {
         join_all(managers.iter().map(|(redlock, _)| redlock.inspect("a"))).await;
         sleep(round_trip).await;
 
+        // The lists of waiters break most ties, so the pauses must also show that they can do so.
+        for node in &fleet.nodes {
+            node.reject_writes_to_lists(number % 2 == 0);
+        }
         let race = Race {
             record,
             round_trip,

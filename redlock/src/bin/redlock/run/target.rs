@@ -39,6 +39,7 @@ impl<'a> LockTarget<'a> {
 
     /// Returns a request that waits for the lock.
     pub(crate) fn waiting_request(&self, redlock: &Redlock) -> LockRequest {
+        redlock.always_line_up();
         match self {
             Self::Exclusive(names) => redlock.lock(&names[..]),
             Self::Shared(names) => redlock.lock_shared(&names[..]),

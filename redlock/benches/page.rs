@@ -5,7 +5,7 @@ use testkit::measure::{self, Bar, Column, Panel, Row, Sheet, Table};
 use crate::contender::Kind;
 use crate::workload::measures::{
     ACQUIRE_P50, ACQUIRE_P99, BUSY, CORES, FIRST_GRANT_P50, FIRST_GRANT_P99, LEFT, LOST, MEMORY,
-    RATE, SCOPE, SERVED, WAIT_MAX, WAIT_P99,
+    OVERTAKING, RATE, SCOPE, SERVED, WAIT_MAX, WAIT_MEAN, WAIT_P99,
 };
 
 const REDLOCK: Column = column(Kind::Redlock);
@@ -13,7 +13,7 @@ const RSLOCK: Column = column(Kind::Rslock);
 const COLUMNS: &[Column] = &[REDLOCK, column(Kind::Release), RSLOCK, column(Kind::Bare)];
 
 #[rustfmt::skip]
-const TABLES: [(&str, &[Row]); 11] = [
+const TABLES: [(&str, &[Row]); 13] = [
     ("locks per second, with 64 tasks", &[
         Row::new("one node", "throughput: 1 node", RATE),
         Row::new("three nodes", "throughput: 3 nodes", RATE),
@@ -40,13 +40,28 @@ const TABLES: [(&str, &[Row]); 11] = [
         Row::new("16 tasks in one process", "contended-tasks: 1 ms of work", RATE),
         Row::new("the same, without any work", "contended-tasks: no work", RATE),
         Row::new("16 tasks in four processes", "contended-processes: 1 ms of work", RATE),
-        Row::new("four single-task processes, 1 ms away", "handover: 5 nodes, 4 far, no pause", RATE),
     ]),
     ("wait for that lock", &[
         Row::new("16 tasks in one process, p99", "contended-tasks: 1 ms of work", WAIT_P99),
         Row::new("the same, without any work", "contended-tasks: no work", WAIT_P99),
         Row::new("16 tasks in four processes, p99", "contended-processes: 1 ms of work", WAIT_P99),
-        Row::new("four single-task processes, longest wait", "handover: 5 nodes, 4 far, no pause", WAIT_MAX),
+    ]),
+    ("locks per second among processes", &[
+        Row::new("four, 1 ms pause", "handover: 5 nodes, 4 near, 1 ms pause", RATE),
+        Row::new("four, random pause", "handover: 5 nodes, 4 near, random pause", RATE),
+        Row::new("four on one node, random pause", "handover: 1 node, 4 near, random pause", RATE),
+        Row::new("four, 1 ms away, random pause", "handover: 5 nodes, 4 far, random pause", RATE),
+        Row::new("eight, 1 ms pause", "handover: 5 nodes, 8 near, 1 ms pause", RATE),
+        Row::new("eight, 1 ms away, 1 ms pause", "handover: 5 nodes, 8 far, 1 ms pause", RATE),
+        Row::new("four loops that drop their guards", "handover: 5 nodes, 4 near, dropped guards", RATE),
+        Row::new("four such loops, 1 ms away", "handover: 5 nodes, 4 far, dropped guards", RATE),
+        Row::new("four loops that call `release`", "handover: 5 nodes, 4 near, no pause", RATE),
+    ]),
+    ("waits of four processes", &[
+        Row::new("mean, with a random pause", "handover: 5 nodes, 4 near, random pause", WAIT_MEAN),
+        Row::new("longest, with a random pause", "handover: 5 nodes, 4 near, random pause", WAIT_MAX),
+        Row::new("grants that overtook an older request", "handover: 5 nodes, 4 near, random pause", OVERTAKING),
+        Row::new("longest, among loops that drop their guards", "handover: 5 nodes, 4 near, dropped guards", WAIT_MAX),
     ]),
     ("locks per second on 12 names", &[
         Row::new("three nodes, one dead", "sick-nodes: 3 nodes, dead", RATE),

@@ -86,8 +86,7 @@ pub(crate) async fn compare_lists(server: &RedisServer) {
             );
             assert_eq!(lists, simulated_lists(&simulated), "{history:#?}");
             assert_eq!(notices, *simulated_notices.lock().unwrap(), "{history:#?}");
-            let is_reserved = matches!(&reply, Ok(Reply::Held { value, .. }) if value.starts_with(b"redlock:reserved:"));
-            reservations += usize::from(is_reserved);
+            reservations += usize::from(reply.is_ok_and(|reply| is_reservation(&reply)));
         }
         compared += usize::from(history.len() > 10);
     }
@@ -121,6 +120,10 @@ fn without_listeners(mut reply: Reply) -> Reply {
         *listeners = 0;
     }
     reply
+}
+
+fn is_reservation(reply: &Reply) -> bool {
+    matches!(reply, Reply::Held { value, .. } if value.starts_with(b"redlock:reserved:"))
 }
 
 fn set_writers_mark() -> Request {

@@ -56,8 +56,8 @@
 -- The requests follow, each with its parameters (for `t`), and then its value and its token if the
 -- operation takes them. The parameters are six fields in a single argument, with 0 for unused ones:
 --
---   operation  its name. The function `operation`, at the end, lists the keys and arguments of each.
---              If the request has a place in the lists of waiters, `@` and that place follow
+--   operation  its name. The function `operation`, at the end, lists the keys and arguments of
+--              each. If the request has a place in the lists of waiters, `@` and that place follow
 --   count      the number of lock keys
 --   ttl        the ttl of the lock keys
 --   span       how many consecutive tokens to reserve

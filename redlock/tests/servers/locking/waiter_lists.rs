@@ -3,7 +3,8 @@
 use redlock::Redlock;
 use testkit::{RedisServer, Reply, eventually};
 
-use crate::support::users::{rules_of_the_guide, user};
+use crate::support::cli::assert_status;
+use crate::support::users::{rules_of_the_guide, run_with_url, user};
 use crate::support::{command, connected, unguarded};
 
 const LIST: &str = "redlock:waiters:{job}";
@@ -96,4 +97,15 @@ async fn a_full_list_keeps_its_oldest_places() {
         list.get(PLACE_LEN..) == Some(&full[..255 * PLACE_LEN])
     };
     eventually(is_listed).await;
+}
+
+/// Only a request that gives way cuts the ttl of the list, which then ends with its dead waiter.
+#[tokio::test]
+async fn the_command_gives_way_to_an_older_waiter_although_the_lock_is_free() {
+    let server = RedisServer::start().await.unwrap();
+    let dead_waiter = format!("{}100w", "0".repeat(24));
+    command(&server, &["SET", LIST, &dead_waiter, "PX", "600000"]).await;
+    let output = run_with_url(&server.url(), &["run", "job", "--", "true"]).await;
+    assert_status(&output, 0);
+    assert_eq!(listed(&server).await, 0);
 }

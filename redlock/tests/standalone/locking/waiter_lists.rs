@@ -144,7 +144,7 @@ async fn waiters_that_die_freeze_or_are_cancelled_cost_the_others_one_short_gap(
             let gap = released.elapsed();
             assert!(gap <= millis(max_gap), "{fate} after {hold:?}: {gap:?}");
             drop(first);
-            second.await.unwrap();
+            drop(second.await.unwrap());
             assert!(released.elapsed() <= gap + 10 * LATENCY, "{fate}");
         }
     }
@@ -311,7 +311,7 @@ async fn an_older_waiter_that_reaches_no_quorum_does_not_keep_others_from_a_free
     links[1].reset();
     sleep(SECOND).await;
     drop(guard);
-    timeout(millis(250), waiting).await.unwrap().unwrap();
+    drop(timeout(millis(250), waiting).await.unwrap().unwrap());
 }
 
 #[tokio::test(start_paused = true)]

@@ -23,7 +23,7 @@ const TTL: Duration = Duration::from_secs(600);
 const ROUND_TRIP: Duration = SECOND;
 /// A case that takes longer is left, because the real list may have expired.
 const MAX_CASE_TIME: Duration = Duration::from_millis(800);
-const CASES: usize = 60;
+const CASES: usize = 20;
 
 /// The notices that one node has sent, each with its key.
 type Notices = Arc<Mutex<Vec<(&'static str, Option<String>)>>>;

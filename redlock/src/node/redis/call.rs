@@ -296,13 +296,13 @@ impl RequestParams {
 
 impl fmt::Display for RequestParams {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.operation)?;
         if let Some(place) = self.place {
-            write!(f, "@{place}")?;
+            write!(f, "{place}@")?;
         }
         write!(
             f,
-            " {} {} {} {} {}",
+            "{} {} {} {} {} {}",
+            self.operation,
             self.count,
             millis_rounded_up(self.ttl),
             self.span,

@@ -56,13 +56,14 @@
 -- The requests follow, each with its parameters (for `t`), and then its value and its token if the
 -- operation takes them. The parameters are six fields in a single argument, with 0 for unused ones:
 --
---   operation  its name. The function `operation`, at the end, lists the keys and arguments of
---              each. If the request has a place in the lists of waiters, `@` and that place follow
+--   operation  its name. The function `operation`, at the end, lists the keys and arguments of each
 --   count      the number of lock keys
 --   ttl        the ttl of the lock keys
 --   span       how many consecutive tokens to reserve
 --   remember   the ttl of a long counter
 --   notify     1 to publish a release
+--
+-- If the request has a place in the lists of waiters, that place and `@` precede the operation.
 --
 -- A call that expects a marker, described below, ends with two more arguments: the marker's value,
 -- and what to compare with it. No other call ends with one of these words:
@@ -832,10 +833,11 @@ local parsed = {}
 while next_params do
   local params = parsed[next_params]
   if not params then
-    local name, place, count, ttl, span, remember, notify =
-      next_params:match('([%l_]+)@?(%w*) (%d+) (%d+) (%d+) (%d+) (%d)')
+    local name, count, ttl, span, remember, notify =
+      next_params:match('([%l_]+) (%d+) (%d+) (%d+) (%d+) (%d)')
+    local place = next_params:match('^(%w+)@')
     local run, keys, args = operation(name)
-    run = place ~= '' and with_lists(name, run, place) or run
+    run = place and with_lists(name, run, place) or run
     params = {
       run = restrict and restrict(name, run) or run, keys = keys, args = args,
       count = tonumber(count), ttl = ttl, span = span, remember = remember, notify = notify == '1',

@@ -90,11 +90,21 @@ impl RedisSession {
         }
         let mut probe = redis::cmd("GET");
         probe.arg(PROBE_KEY);
-        match self.query(probe).await {
-            // Leave a missing permission to the handshake, which names all of them.
-            Err(error) if *error.cause() == Cause::Auth && !is_forbidden(&error) => Err(error),
-            _ => Ok(()),
+        let Err(error) = self.query(probe).await else {
+            return Ok(());
+        };
+        if is_login_missing(&error) {
+            return Err(error);
         }
+        // A Sentinel rejects `GET` even before the login, so only `INFO` shows that it wants one.
+        if error.kind() == FailureKind::UnknownCommand
+            && let Some(address) = &self.address
+            && let Err(second) = self.query(redis::cmd("INFO")).await
+            && is_login_missing(&second)
+        {
+            return Err(wrong_server::with_sentinel_advice(error, address));
+        }
+        Ok(())
     }
 
     /// Sends the handshake with `SCRIPT LOAD`, or with `EVAL` if only that works.
@@ -199,9 +209,12 @@ impl RedisSession {
     }
 }
 
-fn is_forbidden(error: &NodeError) -> bool {
-    matches!(
+/// Whether `error` is about the login. A missing permission is left to the handshake, which names
+/// all of them.
+fn is_login_missing(error: &NodeError) -> bool {
+    let is_forbidden = matches!(
         error.kind(),
         FailureKind::ForbiddenCommand | FailureKind::ForbiddenKey
-    )
+    );
+    *error.cause() == Cause::Auth && !is_forbidden
 }

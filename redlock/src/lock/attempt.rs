@@ -114,7 +114,7 @@ pub(super) struct AttemptFailure {
     pub(super) is_lasting: bool,
     /// Whether the attempt found readers holding the lock.
     pub(super) is_blocked_by_readers: bool,
-    /// Whether a node had reserved the free lock for an older waiter.
+    /// Whether a node had reserved the lock for an older waiter.
     has_met_reservation: bool,
     decision: SplitDecision,
 }

@@ -63,7 +63,7 @@ impl WaitQueue {
     /// Keeps the claim of `lease`, whose guard was dropped while it was valid, if the next request
     /// is likely to take it over. Returns whether it does.
     ///
-    /// A loop keeps its turn only among loops, so that nobody waits longer without gaining by it.
+    /// A loop keeps its turn only among loops, because other waiters would only wait longer.
     pub(crate) fn keep_turn(self: &Arc<Self>, lease: &Lease, now: Moment) -> bool {
         let keys = lease.claim().keys();
         let is_loop = self.is_loop(keys);
@@ -113,7 +113,10 @@ impl WaitQueue {
                 is_loop,
             })
         });
-        let Some(next) = kept.as_ref().and_then(|it| it.lease_for_next_task(options)) else {
+        let Some(next) = kept
+            .as_ref()
+            .and_then(|lease| lease.lease_for_next_task(options))
+        else {
             self.release_kept(kept);
             self.release_kept_on(&mut turns, keys);
             return None;
@@ -159,7 +162,10 @@ impl WaitQueue {
         let (queue, keys) = (Arc::downgrade(self), Arc::clone(keys));
         let at_shutdown = EndTurnsOnDrop(Weak::clone(&queue));
         background::spawn(self.nodes.clock, async move {
-            while queue.upgrade().is_some_and(|it| it.check_kept_turn(&keys)) {
+            while queue
+                .upgrade()
+                .is_some_and(|queue| queue.check_kept_turn(&keys))
+            {
                 tokio::time::sleep(LOOP_GAP).await;
             }
             let _ = done.send(());

@@ -24,8 +24,8 @@ pub(super) struct Subscription {
     confirmed: BTreeSet<usize>,
     /// The claim that this process released last. The notices of that release are ignored.
     released: Option<Arc<Claim>>,
-    /// The nodes that have sent other notices since. One is no proof of another process's turn,
-    /// because a slow node may still be reporting this process's earlier releases.
+    /// The nodes that have sent other notices since. Only a quorum of them shows that another
+    /// process has had a turn, because a slow node may still be reporting this one's releases.
     heard_from: BTreeSet<usize>,
 }
 
@@ -143,7 +143,8 @@ impl WaitState {
     /// Whether this process has to let `other` go first.
     fn is_behind(&self, other: Place, now: Moment) -> bool {
         let first = self.first_ready_or_oldest_waiter(now);
-        let can_share = other.kind == WaiterKind::Reader && first.is_some_and(|it| it.is_reader());
+        let can_share =
+            other.kind == WaiterKind::Reader && first.is_some_and(|task| task.is_reader());
         !can_share && self.rank.is_some_and(|own| other.rank < own)
     }
 }

@@ -18,7 +18,8 @@ pub(super) struct RetrySchedule {
     pub(super) backoff: Backoff,
     /// When the next attempt is due at the latest, by the notices since the last one began.
     due_by_notice: Option<Moment>,
-    /// The nodes that have reported a release and called this process since then.
+    /// The nodes that have reported a release and called this process since the last attempt
+    /// began.
     released_on: BTreeSet<usize>,
     /// Whether a call without a release has come since then.
     was_called: bool,

@@ -151,8 +151,8 @@ impl<'a> Ticket<'a> {
         })
     }
 
-    /// Whether a task of `lock_any` still does without a place. It would have to join and leave the
-    /// list of each name, which costs more than a short wait gains by it.
+    /// Whether a task of `lock_any` still waits without a place. Joining and leaving the list of
+    /// each name is not worth its requests if the wait is short.
     fn skips_lists(&self, now: Moment) -> bool {
         self.waiter.has_alternatives
             && now.since(self.waiter.arrived_at) < MAX_UNLISTED_WAIT

@@ -34,7 +34,7 @@ pub(in crate::lock) struct TieHistory {
     last_tie: Option<Tie>,
     /// The start of the current streak of attempts that gave up.
     giving_up_since: Option<Moment>,
-    /// Whether the latest attempt found the lock free but reserved.
+    /// Whether the latest attempt found the lock reserved for an older waiter.
     has_given_way: bool,
 }
 

@@ -64,14 +64,12 @@ with_lists = function(name, operation, place)
 
   -- Stores `text` as the list, for `list.ttl`.
   local function write(list, text)
-    -- The server would format a number as a double, which is slow.
-    local ttl = string.format('%d', list.ttl)
     if text == list.text and list.ttl ~= list.left then
-      try('PEXPIRE', list.list_key, ttl)
+      try('PEXPIRE', list.list_key, list.ttl)
     elseif text ~= list.text and text == '' then
       try('DEL', list.list_key)
     elseif text ~= list.text then
-      try('SET', list.list_key, text:sub(1, MAX_PLACES * WIDTH), 'PX', ttl)
+      try('SET', list.list_key, text:sub(1, MAX_PLACES * WIDTH), 'PX', list.ttl)
     end
   end
 
@@ -85,8 +83,9 @@ with_lists = function(name, operation, place)
     return publish(list.key, text == '' and value or value .. '\n' .. text:sub(1, WIDTH))
   end
 
-  -- Removes the request's place. Calls the next waiter if this one was first, or if the request
-  -- has freed the lock key from the value `released`. Returns the number of subscribers.
+  -- Removes the request's place. `released` is the value whose release has freed the lock key, if
+  -- any. Calls the next waiter after such a release, or if this one was first. Returns the number
+  -- of subscribers.
   local function leave(list, released)
     local rest = list.ahead .. list.behind
     local was_first = list.is_listed and list.ahead == ''
@@ -101,20 +100,20 @@ with_lists = function(name, operation, place)
     return (calls or released) and call_first(list, rest, released or '') or 0
   end
 
-  -- Runs the acquire, unless an older waiter goes first and the request could otherwise get the
-  -- lock key, because it is free or only readers meet. That is reported as the holder
-  -- `redlock:reserved:` followed by the first place.
+  -- Runs the acquire, unless the request would overtake an older waiter by taking a free lock key
+  -- or by joining its readers. The reply then names `redlock:reserved:` and the first place as the
+  -- holder.
   local function ask(first, last, params, value, proposal)
     local lists, reply, keeps_a_place = read_all(first, last), nil, false
     local has_older_rival, has_younger_writer = false, false
     for number, list in ipairs(lists) do
       local is_behind = list.ahead:find(is_reader and '[wl]' or '.')
-      -- Readers could join until the writer that waits for them has set its key.
+      -- Once a waiting writer has set its key, the operation itself keeps new readers out.
       local can_join = is_reader and tostring(list.was_held):find('^redlock:shared\n')
         and not holder(KEYS[first + number - 1 + 2 * params.count])
       if is_behind and (can_join or not list.was_held) then
         if not can_join and list.ttl > reservation(list.ahead) then
-          -- The key has expired, or was released by a client that calls nobody.
+          -- The key has expired, or was released by a client that ignores the list.
           list.ttl = reservation(list.ahead)
           call_first(list, list.ahead, '')
         end
@@ -125,7 +124,7 @@ with_lists = function(name, operation, place)
       has_older_rival = has_older_rival or is_behind
       has_younger_writer = has_younger_writer or list.behind:find('[wl]')
     end
-    -- A reader must not give way to a writer that the list makes wait for that reader.
+    -- A reader ignores the key of a younger writer, or each would wait for the other.
     local goes_first = has_younger_writer and not has_older_rival
     reply = reply or operation(first, last, params, value, proposal, goes_first)
     local is_granted = type(reply) ~= 'table'

@@ -91,7 +91,7 @@ impl<'a> ListedRequest<'a> {
         let mut refusal = None;
         for (number, list) in lists.iter_mut().enumerate() {
             let mark = self.claim.marks().get(number);
-            let can_join = self.is_shared(list.key) && mark.is_some_and(|it| !self.is_held(it));
+            let can_join = self.is_shared(list.key) && mark.is_some_and(|mark| !self.is_held(mark));
             if list.is_behind_rival(place) && (can_join || !list.was_held) {
                 let first = list.ahead[0];
                 if !can_join && list.ttl > first.reservation {
@@ -112,7 +112,9 @@ impl<'a> ListedRequest<'a> {
             None => self.run(acquire)?,
         };
         let is_granted = matches!(reply, Reply::Granted { .. });
-        let keeps_a_place = lists.iter().any(|it| it.is_listed && it.blocks(place));
+        let keeps_a_place = lists
+            .iter()
+            .any(|list| list.is_listed && list.blocks(place));
         for list in lists {
             if !is_granted && list.blocks(place) && (list.is_listed || !keeps_a_place) {
                 let is_first = list.ahead.is_empty();

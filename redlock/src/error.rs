@@ -208,9 +208,14 @@ pub enum RunError {
     /// The lock was not acquired, so the work never started.
     #[error(transparent)]
     Lock(#[from] LockError),
-    /// The lease was lost, so the work was either cancelled or finished after the loss.
+    /// The lease was lost, so the work was cancelled at an await. Whatever it had done or sent by
+    /// then is not undone.
     #[error("the lease was lost during the work: {0}")]
     Lost(LossReason),
+    /// The work ran to its end, but the lease had ended before, so another client may have held
+    /// the lock in the meantime. Do not repeat work that must happen only once.
+    #[error("the work has finished, but its lease had ended before: {0}")]
+    FinishedLate(LossReason),
 }
 
 /// Why a release came too late.
@@ -318,12 +323,13 @@ impl RunError {
     pub fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::Lock(error) => error.retry_after(),
-            Self::Lost(_) => None,
+            Self::Lost(_) | Self::FinishedLate(_) => None,
         }
     }
 }
 
-/// Lets you use a single error type in a function that both locks and releases:
+/// Lets you use a single error type in a function that both locks and releases. A failed release
+/// becomes [`RunError::FinishedLate`], because nothing was cancelled:
 ///
 /// ```
 /// async fn pay(redlock: &redlock::Redlock) -> Result<(), redlock::RunError> {
@@ -335,7 +341,7 @@ impl RunError {
 impl From<ReleaseError> for RunError {
     fn from(error: ReleaseError) -> Self {
         match error {
-            ReleaseError::Expired(reason) => Self::Lost(reason),
+            ReleaseError::Expired(reason) => Self::FinishedLate(reason),
         }
     }
 }

@@ -485,23 +485,27 @@ impl Lease {
             None,
             now.since(self.inner.grant.start),
         );
-        let loss = match reason {
-            LossReason::Released => None,
-            LossReason::Deadline => Some("deadline"),
-            LossReason::Quorum => Some("quorum"),
-            LossReason::MaxHold => Some("max_hold"),
-        };
-        if let Some(loss) = loss {
-            metrics::increment_counter("redlock_lost_total", Some(("reason", loss)), 1);
-            let claim = Arc::clone(&self.inner.grant.claim);
-            background::log_without_blocking(
-                move || tracing::warn!(keys = ?claim.keys(), %reason, "lease lost"),
-            );
-        } else {
+        if reason == LossReason::Released {
             metrics::record_duration("redlock_validity_left_seconds", None, end.since(now));
         }
+        self.report_loss(reason);
         self.inner.ended.notify_waiters();
         reason
+    }
+
+    /// Logs and counts the end of the lease, unless `reason` is an ordinary release.
+    pub(crate) fn report_loss(&self, reason: LossReason) {
+        let label = match reason {
+            LossReason::Released => return,
+            LossReason::Deadline => "deadline",
+            LossReason::Quorum => "quorum",
+            LossReason::MaxHold => "max_hold",
+        };
+        metrics::increment_counter("redlock_lost_total", Some(("reason", label)), 1);
+        let claim = Arc::clone(&self.inner.grant.claim);
+        background::log_without_blocking(
+            move || tracing::warn!(keys = ?claim.keys(), %reason, "lease lost"),
+        );
     }
 }
 

@@ -29,7 +29,7 @@ pub use self::guard::Guard;
 use self::settings::RequestSettings;
 pub(crate) use self::settings::RetryPolicy;
 use crate::background;
-use crate::error::{Cause, LockError, NodeError, NodeFailure, ReleaseError, RunError};
+use crate::error::{Cause, LockError, NodeError, NodeFailure, RunError};
 use crate::lease::Lease;
 use crate::protocol::limits::Access;
 use crate::protocol::resource::Resource;
@@ -244,8 +244,12 @@ impl LockRequest {
     ///
     /// # Errors
     ///
-    /// Returns [`RunError::Lock`] if the lock was not acquired. Returns [`RunError::Lost`] if the
-    /// lease was lost, even if the work finished at the same moment.
+    /// - [`RunError::Lock`] if the lock was not acquired, so the work never started.
+    /// - [`RunError::Lost`] if the lease was lost, and the work was cancelled.
+    /// - [`RunError::FinishedLate`] if the work ran to its end, but the lease had ended before.
+    ///
+    /// Work that finishes while its lease is valid always returns its value. If the release then
+    /// shows that the nodes had lost the lock, that goes to the log and the metrics.
     ///
     /// # Cancel safety
     ///
@@ -258,11 +262,11 @@ impl LockRequest {
             reason = guard.lost() => return Err(RunError::Lost(reason)),
             value = work(&lease) => value,
         };
+        let loss = lease.loss_reason();
         drop(lease);
-        match guard.release().await {
-            Ok(()) => Ok(value),
-            Err(ReleaseError::Expired(reason)) => Err(RunError::Lost(reason)),
-        }
+        // The work is done, so an error here would only make the caller do it again.
+        let _ = guard.release().await;
+        loss.map_or(Ok(value), |reason| Err(RunError::FinishedLate(reason)))
     }
 
     /// Acquires the lock in synchronous code, blocking the thread for as long as `.await` would

@@ -174,6 +174,7 @@ impl Guard {
         // Report a loss if too many nodes no longer had the key. The lease was then gone before its
         // deadline.
         if round.tally().too_many_rejected() {
+            self.lease.report_loss(LossReason::Quorum);
             Err(ReleaseError::Expired(LossReason::Quorum))
         } else {
             Ok(())

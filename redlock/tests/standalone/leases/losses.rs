@@ -25,8 +25,7 @@ enum Way {
     Release,
     Extend,
     Lost,
-    RunThatEnds,
-    RunThatGoesOn,
+    Run,
 }
 
 /// Returns every state of `count` nodes in which a quorum is healthy. The nodes answer in this
@@ -67,16 +66,6 @@ async fn told(way: Way, state: &[Health]) -> Option<LossReason> {
         take_away(&nodes, state);
         guard
     };
-    let run = async |time| {
-        let work = redlock.lock("job").run(async |_| {
-            take_away(&nodes, state);
-            sleep(time).await;
-        });
-        match timeout(NEXT_RENEWAL, work).await {
-            Ok(Err(RunError::Lost(reason))) => Some(reason),
-            _ => None,
-        }
-    };
     match way {
         Way::Release => match held_and_taken().await.release().await {
             Err(ReleaseError::Expired(reason)) => Some(reason),
@@ -90,8 +79,16 @@ async fn told(way: Way, state: &[Health]) -> Option<LossReason> {
             let guard = held_and_taken().await;
             timeout(NEXT_RENEWAL, guard.lost()).await.ok()
         }
-        Way::RunThatEnds => run(SECOND).await,
-        Way::RunThatGoesOn => run(NEVER).await,
+        Way::Run => {
+            let work = redlock.lock("job").run(async |_| {
+                take_away(&nodes, state);
+                sleep(NEVER).await;
+            });
+            match timeout(NEXT_RENEWAL, work).await {
+                Ok(Err(RunError::Lost(reason))) => Some(reason),
+                _ => None,
+            }
+        }
     }
 }
 
@@ -99,13 +96,7 @@ async fn told(way: Way, state: &[Health]) -> Option<LossReason> {
 async fn every_guard_operation_reports_a_lost_lock_despite_a_faulty_minority_of_nodes() {
     let mut missed = Vec::new();
     for state in (1..=5).flat_map(states) {
-        for way in [
-            Way::Release,
-            Way::Extend,
-            Way::Lost,
-            Way::RunThatEnds,
-            Way::RunThatGoesOn,
-        ] {
+        for way in [Way::Release, Way::Extend, Way::Lost, Way::Run] {
             let told = told(way, &state).await;
             if told != Some(LossReason::Quorum) {
                 missed.push(format!("{way:?} {state:?}: {told:?}"));

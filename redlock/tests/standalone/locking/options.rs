@@ -153,7 +153,7 @@ async fn the_max_hold_of_the_builder_is_the_default_of_every_request() {
     for guard in limited {
         let error = RunError::from(guard.unwrap().release().await.unwrap_err());
         assert!(
-            matches!(error, RunError::Lost(LossReason::MaxHold)),
+            matches!(error, RunError::FinishedLate(LossReason::MaxHold)),
             "{error}"
         );
     }

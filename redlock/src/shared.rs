@@ -143,7 +143,7 @@ impl Shared {
         if restart_guard_logged_until.is_none_or(|until| until < now) {
             let nodes = join_failures(failures);
             let hint = hint_for_tests(failures, RESTART_GUARD_OFF_SETTING);
-            tracing::info!("lock requests are waiting for the restart guard: {nodes}{hint}");
+            tracing::warn!("lock requests are waiting for the restart guard: {nodes}{hint}");
         }
     }
 

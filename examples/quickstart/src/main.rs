@@ -2,6 +2,8 @@ use redlock::Redlock;
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
+    tracing_subscriber::fmt().init(); // shows it if Redis is down or has only just started
+
     // One node is enough to try it. In production, list three or five.
     let redlock = Redlock::builder().nodes([nodes()]).build()?;
 

@@ -1,20 +1,43 @@
 //! This program is the first one of the README, and its dependencies are those of the README.
 
-use std::process::Command;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Command, Stdio};
 
 use testkit::RedisServer;
 use testkit::documents::Document;
 
-#[tokio::test]
-async fn the_quickstart_example_acquires_a_lock_on_a_freshly_started_redis() {
-    let server = RedisServer::start().await.unwrap();
+/// Starts the program, and returns it with the lines that it prints.
+fn start(url: &str) -> (Child, impl Iterator<Item = String> + use<>) {
     let mut program = Command::new(env!("CARGO_BIN_EXE_quickstart"));
-    let output = program.env("REDLOCK_NODES", server.url()).output().unwrap();
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(
-        output.status.success() && said.starts_with("locked, with the fencing token "),
-        "{output:?}"
-    );
+    let program = program.env("REDLOCK_NODES", url).stdout(Stdio::piped());
+    let mut child = program.spawn().expect("cargo has built the program");
+    let output = BufReader::new(child.stdout.take().expect("the output is piped"));
+    (child, output.lines().map_while(Result::ok))
+}
+
+#[tokio::test]
+async fn the_quickstart_example_says_that_it_waits_for_a_freshly_started_redis_and_then_locks() {
+    let server = RedisServer::start().await.unwrap();
+    let (mut child, lines) = start(&server.url());
+    let lines: Vec<_> = lines.collect();
+    assert!(child.wait().unwrap().success(), "{lines:?}");
+    let is_warning = |line: &String| line.contains("WARN") && line.contains("are waiting for the");
+    let (last, earlier) = lines.split_last().unwrap();
+    assert!(earlier.iter().any(is_warning), "{lines:?}");
+    assert!(last.starts_with("locked, with the fencing token "));
+}
+
+#[tokio::test]
+async fn the_quickstart_example_says_that_it_cannot_connect_while_it_still_waits() {
+    let server = RedisServer::start().await.unwrap();
+    server.kill().await.unwrap();
+    let (mut child, mut lines) = start(&server.url());
+    let first = lines.next().unwrap_or_default();
+    let has_ended = child.try_wait().unwrap().is_some();
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert!(first.contains("WARN") && first.contains("cannot connect"));
+    assert!(!has_ended);
 }
 
 #[test]

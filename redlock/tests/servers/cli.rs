@@ -14,6 +14,7 @@ mod losses;
 mod lost_keys;
 mod max_ttl;
 mod names;
+mod newer_job;
 mod obstacles;
 mod outputs;
 mod preflight;

@@ -2,8 +2,11 @@
 //! suspended, because a lease must expire even if a laptop's lid is closed. On Linux and macOS, the
 //! standard library's `Instant` stops during a suspend.
 
+use std::cell::RefCell;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime};
+
+use tokio::runtime::Handle;
 
 /// A point in time. Only the difference between two moments is meaningful.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,37 +32,32 @@ pub(crate) enum Clock {
     Tokio {
         /// Unix time of moment zero.
         epoch: Duration,
-        /// How many seconds the time of day is ahead, in a simulation.
+        /// How many milliseconds the time of day is ahead, in a simulation.
         error: i64,
     },
 }
 
 impl Clock {
-    /// Returns tokio's clock, with the present time of day.
+    /// Returns tokio's clock. Its time of day is the real one at the first call in this runtime.
     pub(crate) fn tokio() -> Self {
-        Self::Tokio {
-            epoch: unix_time().saturating_sub(tokio_time()),
-            error: 0,
-        }
+        thread_local!(static EPOCH: SharedEpoch = SharedEpoch::default());
+        EPOCH.with(|epoch| epoch.clock(unix_time()))
     }
 
-    /// Returns tokio's clock, with the same time of day at the start of every run.
+    /// Returns tokio's clock, with the same time of day at the first call in every runtime.
     pub(crate) fn tokio_with_fixed_epoch() -> Self {
-        let start = Duration::from_secs(1_700_000_000);
-        Self::Tokio {
-            epoch: start.saturating_sub(tokio_time()),
-            error: 0,
-        }
+        thread_local!(static EPOCH: SharedEpoch = SharedEpoch::default());
+        EPOCH.with(|epoch| epoch.clock(Duration::from_secs(1_700_000_000)))
     }
 
-    /// Returns tokio's clock with its time of day set `seconds` ahead. The system clock is returned
+    /// Returns tokio's clock with its time of day set `millis` ahead. The system clock is returned
     /// unchanged.
-    pub(crate) fn skewed_by(self, seconds: i64) -> Self {
+    pub(crate) fn skewed_by_millis(self, millis: i64) -> Self {
         match self {
             Self::System => self,
             Self::Tokio { epoch, .. } => Self::Tokio {
                 epoch,
-                error: seconds,
+                error: millis,
             },
         }
     }
@@ -78,8 +76,37 @@ impl Clock {
             Self::Tokio { epoch, error } => (epoch + tokio_time(), error),
         };
         let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        micros.saturating_add_signed(error.saturating_mul(1_000_000))
+        micros.saturating_add_signed(error.saturating_mul(1_000))
     }
+}
+
+/// The epoch of the clocks in one runtime. If each had its own, a manager that is built after an
+/// hour on a paused clock would be an hour behind the others, and so would its tokens.
+#[derive(Default)]
+struct SharedEpoch(RefCell<Option<(Handle, Duration)>>);
+
+impl SharedEpoch {
+    /// Returns a clock with the epoch of this runtime. The first one starts at `time_of_day`.
+    fn clock(&self, time_of_day: Duration) -> Clock {
+        let mut known = self.0.borrow_mut();
+        let epoch = match &*known {
+            Some((runtime, epoch)) if shows_current_time(runtime) => *epoch,
+            _ => time_of_day.saturating_sub(tokio_time()),
+        };
+        *known = Handle::try_current().ok().map(|runtime| (runtime, epoch));
+        Clock::Tokio { epoch, error: 0 }
+    }
+}
+
+/// Whether `runtime` shows the same time as the caller's. That tells paused runtimes apart, which
+/// have no id before tokio 1.49.
+fn shows_current_time(runtime: &Handle) -> bool {
+    let before = tokio_time();
+    let shown = {
+        let _entered = runtime.enter();
+        tokio_time()
+    };
+    (before..=tokio_time()).contains(&shown)
 }
 
 fn tokio_time() -> Duration {

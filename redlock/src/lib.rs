@@ -5,6 +5,8 @@
 //!
 //! #[tokio::main]
 //! async fn main() -> anyhow::Result<()> {
+//!     tracing_subscriber::fmt().init(); // shows it if Redis is down or has only just started
+//!
 //!     // One node is enough to try it. In production, list three or five.
 //!     let redlock = Redlock::builder().nodes(["redis://localhost"]).build()?;
 //! #   let redlock = Redlock::builder().node(redlock::SimNode::new("a")).build()?;
@@ -70,7 +72,7 @@
 //! | `tls` | `rediss://` URLs |
 //! | `tls-no-provider` | `rediss://` URLs, with your own crypto provider |
 //! | `sim` | simulated nodes that run in your process |
-//! | `metrics` | counters and histograms (see the `metrics` module for their names) |
+//! | `metrics` | counters, gauges and histograms (see the `metrics` module for their names) |
 //! | `cli` | the `redlock` command |
 //!
 //! # Pages in the repository
@@ -202,6 +204,7 @@ pub use lease::Lease;
 pub use lock::{Guard, LockRequest, MAX_ANY_NAMES};
 pub use manager::builder::Builder;
 pub use manager::inspect::{Inspection, NodeInspection, NodeState};
+pub use manager::into_nodes::IntoNodes;
 pub use manager::list::{ListedLock, Listing};
 pub use manager::lock_state::LockState;
 pub use manager::preflight::{NodePreflight, Preflight};

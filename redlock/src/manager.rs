@@ -5,6 +5,7 @@ pub(crate) mod builder;
 mod locking;
 
 pub(crate) mod inspect;
+pub(crate) mod into_nodes;
 pub(crate) mod list;
 pub(crate) mod lock_state;
 pub(crate) mod preflight;

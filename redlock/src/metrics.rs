@@ -1,4 +1,4 @@
-//! Counters and histograms, reported through the `metrics` facade. See the
+//! Counters, gauges and histograms, reported through the `metrics` facade. See the
 //! [reference](crate::reference#metrics) for a list.
 #![cfg_attr(
     not(feature = "metrics"),
@@ -46,5 +46,32 @@ pub(crate) fn record_duration(name: &'static str, node: Option<&str>, time: Dura
             .map(|node| ::metrics::Label::new("node", (*node).to_owned()))
             .collect();
         ::metrics::histogram!(name, labels).record(time.as_secs_f64());
+    }
+}
+
+/// Adds one to a gauge until it is dropped.
+#[must_use = "the gauge goes down again when this is dropped"]
+pub(crate) struct Counted {
+    #[cfg(feature = "metrics")]
+    gauge: ::metrics::Gauge,
+}
+
+impl Counted {
+    pub(crate) fn in_gauge(name: &'static str) -> Self {
+        #[cfg(feature = "metrics")]
+        let gauge = ::metrics::gauge!(name);
+        #[cfg(feature = "metrics")]
+        gauge.increment(1);
+        Self {
+            #[cfg(feature = "metrics")]
+            gauge,
+        }
+    }
+}
+
+#[cfg(feature = "metrics")]
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.gauge.decrement(1);
     }
 }

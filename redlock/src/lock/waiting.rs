@@ -13,6 +13,7 @@ use crate::clock::Moment;
 use crate::error::LockError;
 use crate::failpoint::planted;
 use crate::lease::Lease;
+use crate::metrics;
 use crate::node::Request;
 use crate::protocol::limits::Access;
 use crate::protocol::resource::{Claim, waiting_writer_keys};
@@ -50,6 +51,7 @@ pub(super) async fn wait_for_any_choice(
     }
     // Box the waiting path, so that it does not enlarge the future of a request whose lock is free.
     Box::pin(async move {
+        let _waiting = metrics::Counted::in_gauge("redlock_waiting_tasks");
         let until = wait.map(|wait| start.after(wait));
         let keys = choices.iter().map(|choice| choice.keys);
         let mut task = WaitingTask {

@@ -6,8 +6,7 @@ use std::time::Duration;
 use crate::clock::Clock;
 use crate::error::ConfigError;
 use crate::manager::Redlock;
-#[cfg(feature = "redis")]
-use crate::node::redis::{RedisNode, split_urls};
+use crate::manager::into_nodes::IntoNodes;
 use crate::node::{Node, Peers};
 use crate::protocol::limits::{DEFAULT_TTL, Limits};
 use crate::protocol::lock_value::{default_owner, format_owner_if_invalid};
@@ -58,7 +57,7 @@ pub struct Builder {
     ignores_lost_keys: bool,
     is_observer: bool,
     seed: Option<u64>,
-    /// How many seconds ahead the wall clock runs in a simulation.
+    /// How many milliseconds ahead the wall clock runs in a simulation.
     clock_error: i64,
 }
 
@@ -90,7 +89,7 @@ impl Redlock {
 
 impl Builder {
     /// Adds Redis nodes by URL, one node per URL. A single string may contain several URLs
-    /// separated by commas.
+    /// separated by commas. The list can also consist of `RedisNode`s or `SimNode`s.
     ///
     /// | node | URL | feature |
     /// |---|---|---|
@@ -102,17 +101,13 @@ impl Builder {
     /// In a user name or password, write `/` as `%2F`, `?` as `%3F`, `#` as `%23`, `@` as `%40` and
     /// `%` as `%25`. In a query parameter, also write `&` as `%26`. User names and passwords never
     /// appear in messages.
-    #[cfg(feature = "redis")]
-    pub fn nodes<I>(mut self, urls: I) -> Self
+    pub fn nodes<I>(mut self, nodes: I) -> Self
     where
         I: IntoIterator,
-        I::Item: AsRef<str>,
+        I::Item: IntoNodes,
     {
-        for list in urls {
-            let open = |url| Ok(Arc::new(RedisNode::open(url)?) as Arc<dyn Node>);
-            self.nodes
-                .extend(split_urls(list.as_ref()).into_iter().map(open));
-        }
+        self.nodes
+            .extend(nodes.into_iter().flat_map(IntoNodes::into_nodes));
         self
     }
 
@@ -246,12 +241,12 @@ impl Builder {
         self
     }
 
-    /// Sets how many seconds this manager's clock is ahead of the nodes' clocks in a
+    /// Sets how many milliseconds this manager's clock is ahead of the nodes' clocks in a
     /// [simulation](Self::simulation).
     #[cfg(feature = "sim")]
     #[doc(hidden)]
-    pub fn wrong_clock(mut self, seconds_ahead: i64) -> Self {
-        self.clock_error = seconds_ahead;
+    pub fn wrong_clock(mut self, millis_ahead: i64) -> Self {
+        self.clock_error = millis_ahead;
         self
     }
 
@@ -287,7 +282,7 @@ impl Builder {
         let is_simulated = nodes.iter().any(|node| node.is_simulated());
         let (clock, rng) = match self.seed {
             Some(seed) => (
-                Clock::tokio_with_fixed_epoch().skewed_by(self.clock_error),
+                Clock::tokio_with_fixed_epoch().skewed_by_millis(self.clock_error),
                 Rng::seeded(seed),
             ),
             None if is_simulated => (Clock::tokio(), Rng::System),

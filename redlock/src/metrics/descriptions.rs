@@ -11,6 +11,7 @@ struct MetricDescription {
 #[derive(Debug)]
 enum MetricKind {
     Counter,
+    Gauge,
     Histogram,
 }
 
@@ -44,6 +45,12 @@ const METRICS: &[MetricDescription] = &[
         kind: MetricKind::Histogram,
         labels: "",
         help: "time from requesting a lock to holding it",
+    },
+    MetricDescription {
+        name: "redlock_waiting_tasks",
+        kind: MetricKind::Gauge,
+        labels: "",
+        help: "tasks that are waiting for a lock right now",
     },
     MetricDescription {
         name: "redlock_held_seconds",
@@ -94,6 +101,7 @@ pub(super) fn describe() {
     for metric in METRICS {
         match metric.kind {
             MetricKind::Counter => metrics::describe_counter!(metric.name, metric.help),
+            MetricKind::Gauge => metrics::describe_gauge!(metric.name, metric.help),
             MetricKind::Histogram => metrics::describe_histogram!(metric.name, metric.help),
         }
     }

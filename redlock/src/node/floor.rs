@@ -90,11 +90,11 @@ mod tests {
         let node = NodeTime::new(clock.unix_micros(), clock);
         tokio::time::advance(Duration::from_secs(60)).await;
         for seconds in [-3_600, 0, 5] {
-            let client = clock.skewed_by(seconds);
+            let client = clock.skewed_by_millis(seconds * 1_000);
             assert_eq!(node.high_water_mark(client), Ok(client.unix_micros()));
         }
         assert_eq!(
-            node.high_water_mark(clock.skewed_by(6)),
+            node.high_water_mark(clock.skewed_by_millis(6_000)),
             Err(LongCountersReason::ClockAhead)
         );
         let behind = NodeTime::new(clock.unix_micros() - 5_000_001, clock);

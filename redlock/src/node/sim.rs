@@ -44,7 +44,7 @@ use crate::protocol::waiters::Place;
 /// ```
 ///
 /// The node responds to each request immediately, unless you use [`over`](Self::over) to put it
-/// behind a [`SimNetwork`].
+/// behind a [`SimNetwork`]. A clone stays behind the same network.
 pub struct SimNode {
     name: Arc<str>,
     server: Arc<Mutex<Server>>,
@@ -91,16 +91,10 @@ impl SimNode {
     #[must_use]
     pub fn over(&self, network: SimNetwork, seed: u64) -> Self {
         let transport = SimTransport::new(&self.server, network, seed);
-        let connection = Connection::new(Arc::clone(&self.name), transport.worker_transport());
-        let route = Arc::new(Route::Network(connection, transport));
-        Self {
-            name: Arc::clone(&self.name),
-            server: Arc::clone(&self.server),
-            route,
-        }
+        self.with_route(Route::network(&self.name, transport))
     }
 
-    /// Returns the link that controls this handle's network.
+    /// Returns the link that controls the network of this handle and its clones.
     #[must_use]
     pub fn link(&self) -> SimLink {
         SimLink {
@@ -231,7 +225,7 @@ impl SimLink {
     }
 
     /// Returns `true` if no request is waiting for a response, and the connection is either up or
-    /// has never been used.
+    /// has never been used. This looks only at the handle that the link came from.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         match &*self.route {
@@ -247,6 +241,11 @@ impl Route {
             eligibility: Eligibility::new(Clock::tokio()),
             start: None,
         })))
+    }
+
+    fn network(name: &Arc<str>, transport: SimTransport) -> Self {
+        let connection = Connection::new(Arc::clone(name), transport.worker_transport());
+        Self::Network(connection, transport)
     }
 }
 
@@ -309,17 +308,26 @@ impl fmt::Debug for SimLink {
 }
 
 impl Clone for SimNode {
-    /// Returns a handle to the same node that gets its responses immediately.
+    /// Returns a handle for another client of the same node, behind the same network.
     fn clone(&self) -> Self {
-        Self {
-            name: Arc::clone(&self.name),
-            server: Arc::clone(&self.server),
-            route: Arc::new(Route::direct()),
-        }
+        self.with_route(match &*self.route {
+            Route::Direct(_) => Route::direct(),
+            Route::Network(_, transport) => {
+                Route::network(&self.name, transport.for_another_client())
+            }
+        })
     }
 }
 
 impl SimNode {
+    fn with_route(&self, route: Route) -> Self {
+        Self {
+            name: Arc::clone(&self.name),
+            server: Arc::clone(&self.server),
+            route: Arc::new(route),
+        }
+    }
+
     /// Returns a number that identifies this handle.
     fn handle_id(&self) -> usize {
         Arc::as_ptr(&self.route).addr()

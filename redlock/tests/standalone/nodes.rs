@@ -4,5 +4,6 @@ mod conformance;
 mod defaults;
 mod overload;
 mod quarantine;
+mod simulated;
 mod slow_nodes;
 mod wrong_address;

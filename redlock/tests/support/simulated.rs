@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use redlock::{Builder, Redlock, SimLink, SimNetwork, SimNode};
+use redlock::{Redlock, SimLink, SimNetwork, SimNode};
 
 use crate::support::millis;
 
@@ -23,7 +23,7 @@ pub(crate) fn linked_process(nodes: &[SimNode], seed: u64) -> (Redlock, Vec<SimL
     let network = || SimNetwork::new().latency(LATENCY..=LATENCY);
     let handles: Vec<_> = nodes.iter().map(|it| it.over(network(), seed)).collect();
     let links = handles.iter().map(SimNode::link).collect();
-    let builder = handles.into_iter().fold(Redlock::builder(), Builder::node);
+    let builder = Redlock::builder().nodes(handles);
     let builder = builder.owner(format!("process {seed}")).simulation(seed);
     (builder.build().unwrap(), links)
 }

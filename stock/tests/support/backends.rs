@@ -142,10 +142,7 @@ pub(crate) fn sim_nodes() -> Vec<SimNode> {
 
 /// A new lock client for these in-process nodes.
 pub(crate) fn locks_on(nodes: &[SimNode]) -> Redlock {
-    let builder = nodes
-        .iter()
-        .cloned()
-        .fold(lock_builder(), |builder, node| builder.node(node));
+    let builder = lock_builder().nodes(nodes);
     builder.build().unwrap()
 }
 

@@ -125,9 +125,8 @@ impl NodeUrls {
                 Output::new(options.json).warn(&format!("{}: {warning}", node.name()));
             }
         }
-        let builder = nodes
-            .into_iter()
-            .fold(Redlock::builder(), Builder::node)
+        let builder = Redlock::builder()
+            .nodes(nodes)
             .key_prefix(&options.key_prefix)
             .node_timeout(options.node_timeout)
             .restart_guard(read_restart_guard(options)?)

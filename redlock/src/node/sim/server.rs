@@ -299,7 +299,11 @@ impl Server {
             eviction: Some("noeviction".to_owned()),
             clock_ahead_ms: Some(1_000 * self.ahead),
             max_ttl: max_ttl.map(|max_ttl| self.record_max_ttl(max_ttl)),
-            unix_micros: Some(client.skewed_by(self.ahead).unix_micros()),
+            unix_micros: Some(
+                client
+                    .skewed_by_millis(self.ahead.saturating_mul(1_000))
+                    .unix_micros(),
+            ),
             ..NodeInfo::default()
         }
     }

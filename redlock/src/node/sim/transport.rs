@@ -94,6 +94,14 @@ impl SimTransport {
         }
     }
 
+    /// Returns the same network for a manager with a clock of its own.
+    pub(super) fn for_another_client(&self) -> Self {
+        Self {
+            client_clock: Arc::new(Mutex::new(Clock::tokio())),
+            ..self.clone()
+        }
+    }
+
     /// Returns what the worker of a connection needs.
     pub(super) fn worker_transport(&self) -> Transport<SimSession> {
         let (transport, rng) = (self.clone(), Arc::clone(&self.rng));

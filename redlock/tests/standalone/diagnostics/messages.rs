@@ -1,7 +1,7 @@
 //! What errors and the log tell a programmer.
 
 use futures_util::future::try_join_all;
-use redlock::{Builder, Redlock, SimNode};
+use redlock::{Redlock, SimNode};
 
 use crate::support::simulated::{process, three_nodes};
 use crate::support::{SECOND, logs};
@@ -10,10 +10,7 @@ use crate::support::{SECOND, logs};
 fn over_fresh_nodes(name: &str) -> Redlock {
     let nodes = (0..3).map(|number| SimNode::new(format!("{name}-{number}")));
     let nodes = nodes.inspect(|node| node.start(false));
-    nodes
-        .fold(Redlock::builder(), Builder::node)
-        .build()
-        .unwrap()
+    Redlock::builder().nodes(nodes).build().unwrap()
 }
 
 fn assert_one_line_explains_the_wait(name: &str) {
@@ -51,13 +48,7 @@ async fn the_error_for_a_just_started_node_mentions_restart_guard_off() {
 #[tokio::test(start_paused = true)]
 async fn the_error_of_a_nested_lock_names_this_process_as_the_holder() {
     let nodes = three_nodes();
-    let with_default_owner = || {
-        let handles = nodes.iter().cloned();
-        handles
-            .fold(Redlock::builder(), Builder::node)
-            .build()
-            .unwrap()
-    };
+    let with_default_owner = || Redlock::builder().nodes(&nodes).build().unwrap();
     let (named, first, second) = (
         process(&nodes, 1),
         with_default_owner(),

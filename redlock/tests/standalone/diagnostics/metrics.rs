@@ -1,19 +1,17 @@
 //! The metrics, as a recorder sees them.
 
-use metrics_util::debugging::DebuggingRecorder;
 use redlock::{LockError, Redlock, RestartGuard, SimNode};
+use tokio::time::sleep;
+use tracing::Level;
 
-use crate::support::metrics::metric_counts;
-use crate::support::{SECOND, millis};
+use crate::support::metrics::{metrics_of, with_gauge};
+use crate::support::{SECOND, logs, millis};
 
 async fn everything() {
     let nodes: Vec<_> = (0..3)
         .map(|number| SimNode::new(format!("node-{number}")))
         .collect();
-    let builder = nodes
-        .iter()
-        .cloned()
-        .fold(Redlock::builder(), redlock::Builder::node);
+    let builder = Redlock::builder().nodes(&nodes);
     let redlock = builder
         .ttl(SECOND)
         .restart_guard(RestartGuard::Off)
@@ -28,7 +26,7 @@ async fn everything() {
     let mut waiting = Vec::new();
     for _ in 0..2 {
         waiting.push(tokio::spawn(redlock.lock("a").into_future()));
-        tokio::time::sleep(millis(10)).await;
+        sleep(millis(10)).await;
     }
     guard.release().await.unwrap();
     waiting
@@ -42,10 +40,10 @@ async fn everything() {
     let guard = waiting.remove(0).await.unwrap().unwrap();
     // The lease is renewed, healed on a node that has lost it, and then lost because no node has
     // it.
-    tokio::time::sleep(SECOND).await;
+    sleep(SECOND).await;
     nodes[0].stop();
     nodes[0].start(false);
-    tokio::time::sleep(SECOND).await;
+    sleep(SECOND).await;
     nodes.iter().for_each(|node| {
         node.stop();
         node.start(false);
@@ -63,14 +61,7 @@ async fn everything() {
 
 #[test]
 fn metrics_count_lock_attempts_handovers_renewals_and_losses() {
-    let recorder = DebuggingRecorder::new();
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .start_paused(true)
-        .build()
-        .unwrap();
-    ::metrics::with_local_recorder(&recorder, || runtime.block_on(everything()));
-    let seen = metric_counts(&recorder.snapshotter());
+    let seen = metrics_of(everything());
     let at = |name: &str| seen.get(name).copied().unwrap_or_default();
     for (name, count) in [
         ("redlock_attempts_total won", 4),
@@ -96,12 +87,6 @@ fn metrics_count_lock_attempts_handovers_renewals_and_losses() {
 
 #[test]
 fn the_heal_metric_does_not_count_a_heal_that_the_node_rejects() {
-    let recorder = DebuggingRecorder::new();
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .start_paused(true)
-        .build()
-        .unwrap();
     let taken_for_a_while = async {
         let [a, b, c] = ["a", "b", "c"].map(redlock::SimNode::new);
         let only_c = || crate::support::unguarded().node(c.clone());
@@ -109,25 +94,16 @@ fn the_heal_metric_does_not_count_a_heal_that_the_node_rejects() {
         let obstacle = other.lock("job").await.unwrap();
         let redlock = only_c().node(a).node(b).build().unwrap();
         let _guard = redlock.lock("job").await.unwrap();
-        tokio::time::sleep(10 * SECOND).await;
+        sleep(10 * SECOND).await;
         drop(obstacle);
-        tokio::time::sleep(10 * SECOND).await;
+        sleep(10 * SECOND).await;
     };
-    ::metrics::with_local_recorder(&recorder, || runtime.block_on(taken_for_a_while));
-    assert_eq!(
-        metric_counts(&recorder.snapshotter())["redlock_heals_total"],
-        1
-    );
+    let seen = metrics_of(taken_for_a_while);
+    assert_eq!(seen["redlock_heals_total"], 1);
 }
 
 #[test]
 fn the_request_metric_counts_each_lock_request_once_with_its_outcome() {
-    let recorder = DebuggingRecorder::new();
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .start_paused(true)
-        .build()
-        .unwrap();
     let requests = async {
         let node = SimNode::new("a");
         let builder = crate::support::unguarded().node(node.clone());
@@ -145,8 +121,7 @@ fn the_request_metric_counts_each_lock_request_once_with_its_outcome() {
         node.stop();
         redlock.lock("other").wait(SECOND).await.unwrap_err();
     };
-    ::metrics::with_local_recorder(&recorder, || runtime.block_on(requests));
-    let seen = metric_counts(&recorder.snapshotter());
+    let seen = metrics_of(requests);
     for (outcome, count) in [
         ("acquired", 1),
         ("contended", 4),
@@ -157,4 +132,49 @@ fn the_request_metric_counts_each_lock_request_once_with_its_outcome() {
         let name = format!("redlock_requests_total {outcome}");
         assert_eq!(seen.get(&name), Some(&count), "{outcome}: {seen:#?}");
     }
+}
+
+/// An error would make the caller repeat work that has committed.
+#[test]
+fn work_that_finishes_under_a_valid_lease_returns_its_value_and_a_flush_is_only_reported() {
+    logs::keep();
+    let seen = metrics_of(async {
+        let node = SimNode::new("a");
+        let redlock = Redlock::builder().node(node.clone()).build().unwrap();
+        let deposit = redlock.lock("flushed-account").run(async |_| {
+            node.flush();
+            sleep(millis(400)).await;
+            "committed"
+        });
+        assert_eq!(deposit.await.unwrap(), "committed");
+    });
+    assert_eq!(seen["redlock_lost_total quorum"], 1);
+    let lines = logs::about("flushed-account");
+    assert!(
+        matches!(&lines[..], [(Level::WARN, line)] if line.contains("lease lost")),
+        "{lines:?}"
+    );
+}
+
+#[test]
+fn a_gauge_shows_waiting_tasks_until_they_win_give_up_or_are_cancelled() {
+    with_gauge("redlock_waiting_tasks", async |waiting| {
+        let redlock = Redlock::builder().node(SimNode::new("a")).build().unwrap();
+        let guard = redlock.lock("job").await.unwrap();
+        let spawn = |wait| tokio::spawn(redlock.lock("job").wait(wait));
+        let (mut patient, impatient): (Vec<_>, Vec<_>) =
+            (0..45).map(|_| (spawn(60 * SECOND), spawn(SECOND))).unzip();
+        let after = async |time| {
+            sleep(time).await;
+            waiting().to_string()
+        };
+        assert_eq!(after(millis(10)).await, "90");
+        assert_eq!(after(SECOND).await, "45");
+        patient.drain(40..).for_each(|task| task.abort());
+        assert_eq!(after(millis(10)).await, "40");
+        drop(guard);
+        assert_eq!(after(millis(10)).await, "39");
+        drop((patient, impatient));
+        assert_eq!(after(SECOND).await, "0");
+    });
 }

@@ -10,10 +10,7 @@ use tokio::time::sleep;
 use crate::support::{SECOND, millis, unguarded};
 
 fn manager(nodes: &[SimNode]) -> Redlock {
-    let builder = nodes
-        .iter()
-        .cloned()
-        .fold(unguarded(), |builder, node| builder.node(node));
+    let builder = unguarded().nodes(nodes);
     builder.build().unwrap()
 }
 

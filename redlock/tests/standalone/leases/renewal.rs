@@ -1,5 +1,6 @@
 //! Renewal and the end of a lease, with a paused clock.
 
+use futures_util::FutureExt as _;
 use redlock::{LockError, LossReason, Redlock, RestartGuard, RunError, SimNetwork, SimNode};
 
 use crate::support::{SECOND, count_lost, millis, take_many};
@@ -14,9 +15,7 @@ async fn one_silent_node_of_three_does_not_delay_renewals() {
         })
         .collect();
     let silent = nodes[2].link();
-    let builder = nodes
-        .into_iter()
-        .fold(Redlock::builder(), redlock::Builder::node);
+    let builder = Redlock::builder().nodes(nodes);
     let builder = builder
         .ttl(3 * SECOND)
         .node_timeout(SECOND)
@@ -36,10 +35,7 @@ fn simulated(count: usize) -> (Redlock, Vec<SimNode>) {
     let nodes: Vec<_> = (0..count)
         .map(|node| SimNode::new(format!("node-{node}")))
         .collect();
-    let builder = nodes
-        .iter()
-        .cloned()
-        .fold(Redlock::builder(), redlock::Builder::node);
+    let builder = Redlock::builder().nodes(&nodes);
     (builder.build().unwrap(), nodes)
 }
 
@@ -120,18 +116,19 @@ async fn a_lost_lease_cancels_the_work_of_run_and_a_release_resolves_lost() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn run_reports_a_loss_if_the_lease_expires_just_as_the_work_ends() {
+async fn run_tells_work_that_finished_after_its_lease_from_work_that_was_cancelled() {
     let (redlock, _) = simulated(3);
     let work = redlock.lock("job").ttl(3 * SECOND).renew(false);
     // Blocks until after the deadline, and then ends without another await.
     let ran = work
         .run(async |lease| {
-            tokio::time::advance(lease.validity()).await;
+            // The first poll moves the clock, and the future would then only yield.
+            let _ = tokio::time::advance(lease.validity()).now_or_never();
             42
         })
         .await;
     assert!(
-        matches!(ran, Err(RunError::Lost(LossReason::Deadline))),
+        matches!(ran, Err(RunError::FinishedLate(LossReason::Deadline))),
         "{ran:?}"
     );
 }

@@ -20,7 +20,7 @@ async fn client(nodes: &[SimNode], seed: u64) -> (Redlock, Vec<SimLink>) {
     let links = handles.iter().map(SimNode::link).collect();
     let builder = Redlock::builder().ttl(millis(TTL)).max_ttl(millis(TTL));
     let builder = builder.node_timeout(millis(TTL)).simulation(seed);
-    let builder = handles.into_iter().fold(builder, redlock::Builder::node);
+    let builder = builder.nodes(handles);
     let redlock = builder.build().unwrap();
     assert!(redlock.ready(SECOND).await);
     (redlock, links)

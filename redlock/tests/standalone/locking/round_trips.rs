@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use redlock::{Builder, Guard, LockError, Redlock, SimLink, SimNetwork, SimNode};
+use redlock::{Guard, LockError, Redlock, SimLink, SimNetwork, SimNode};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::queue::queued;
@@ -26,7 +26,7 @@ impl Client {
         let network = || SimNetwork::new().latency(distance..=distance);
         let handles: Vec<_> = nodes.iter().map(|it| it.over(network(), seed)).collect();
         let links = handles.iter().map(SimNode::link).collect();
-        let builder = handles.into_iter().fold(Redlock::builder(), Builder::node);
+        let builder = Redlock::builder().nodes(handles);
         let redlock = builder.simulation(seed).build().unwrap();
         Self {
             redlock,

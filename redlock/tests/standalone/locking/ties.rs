@@ -7,7 +7,7 @@ use futures_util::future::{join_all, select_ok};
 use redlock::internals::{
     ConnectionState, NodeStatus, Peers, Reply, Request, Responder, Subscriber,
 };
-use redlock::{Builder, LockError, Node, Redlock, SimNetwork, SimNode};
+use redlock::{LockError, Node, Redlock, SimNetwork, SimNode};
 use tokio::time::{Instant, sleep};
 
 use crate::support::simulated::{process, three_nodes};
@@ -26,7 +26,7 @@ async fn next_to(nodes: &[SimNode], near: usize, round_trip: Duration) -> Redloc
         };
         node.over(SimNetwork::new().latency(distance..=distance), 1)
     });
-    let builder = handles.fold(Redlock::builder(), Builder::node);
+    let builder = Redlock::builder().nodes(handles);
     let redlock = builder.simulation(near as u64).build().unwrap();
     redlock.inspect("warm-up").await;
     sleep(SECOND).await;
@@ -269,7 +269,7 @@ async fn try_lock_waits_for_the_response_that_reveals_the_holder() {
         let handles = nodes.iter().zip(latencies.map(millis));
         let handles = handles
             .map(|(node, latency)| node.over(SimNetwork::new().latency(latency..=latency), 1));
-        let builder = handles.fold(Redlock::builder(), Builder::node);
+        let builder = Redlock::builder().nodes(handles);
         let asker = builder.simulation(1).build().unwrap();
         asker.inspect("warm-up").await;
 

@@ -59,12 +59,9 @@ impl Contest {
 fn builder_at(nodes: &[SimNode], latency: Duration) -> Builder {
     let network = || SimNetwork::new().latency(latency..=latency);
     let handles = nodes.iter().map(|node| node.over(network(), 9));
-    handles
-        .fold(Redlock::builder(), Builder::node)
-        .simulation(9)
+    Redlock::builder().nodes(handles).simulation(9)
 }
 
-/// Returns managers whose clocks agree, because each one's time of day starts when it is built.
 fn processes<const N: usize>(nodes: &[SimNode]) -> [Redlock; N] {
     std::array::from_fn(|seed| process(nodes, seed as u64))
 }
@@ -184,7 +181,7 @@ async fn a_list_outlives_its_dead_waiters_by_at_most_three_seconds() {
 async fn a_process_whose_clock_is_an_hour_off_gets_its_fair_share() {
     for (error, pause) in [(HOUR, 0), (-HOUR, 0), (HOUR, 5), (-HOUR, 5)] {
         let (nodes, pause) = (three_nodes(), Some(millis(pause)));
-        let wrong = builder_at(&nodes, LATENCY).wrong_clock(error);
+        let wrong = builder_at(&nodes, LATENCY).wrong_clock(error * 1_000);
         let mut contest = Contest::default();
         contest.add(wrong.build().unwrap(), ONE_NAME, pause);
         let share = contest.share_of_first(&nodes, pause).await;

@@ -74,7 +74,7 @@ struct Race<'a> {
 }
 
 pub(crate) async fn world(plan: &Plan, record: &Record) {
-    let (fleet, managers) = fleet_and_managers(plan).await;
+    let (fleet, managers) = fleet_and_managers(plan);
     work(plan, record, &fleet, &managers[..2], 0).await;
     for number in 0..RACES {
         let mut rng = plan.rng(5_000 + number);

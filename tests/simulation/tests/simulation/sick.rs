@@ -55,7 +55,7 @@ pub(crate) async fn world(plan: &Plan, record: &Record) {
 
 /// Returns managers that are nearer to different nodes, so that their attempts often split.
 async fn spread_out(plan: &Plan) -> (Fleet, Vec<(Redlock, Duration)>) {
-    let (fleet, managers) = fleet_and_managers(plan).await;
+    let (fleet, managers) = fleet_and_managers(plan);
     for link in fleet.links.iter().flatten().step_by(2) {
         link.set(SimNetwork::new().latency(millis(4)..=millis(5)));
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use rand::RngExt;
 use rand::rngs::StdRng;
-use redlock::{Builder, Redlock, SimNetwork, SimNode};
+use redlock::{Redlock, SimNetwork, SimNode};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::faults::faults;
@@ -64,7 +64,7 @@ async fn fill(record: &Record, managers: &[(Redlock, Duration)]) {
 }
 
 async fn world(plan: &Plan, record: &Record) {
-    let (fleet, managers) = fleet_and_managers(plan).await;
+    let (fleet, managers) = fleet_and_managers(plan);
     let end = Instant::now() + plan.round;
     let clients = managers.iter().zip(0..).flat_map(|((redlock, _), number)| {
         (0..TASKS).map(move |task| {
@@ -158,7 +158,7 @@ impl Load {
 fn calm(nodes: &[SimNode], seed: u64) -> Redlock {
     let network = || SimNetwork::new().latency(millis(1)..=millis(1));
     let handles = nodes.iter().map(|node| node.over(network(), seed));
-    let builder = handles.fold(Redlock::builder(), Builder::node);
+    let builder = Redlock::builder().nodes(handles);
     builder.simulation(seed).build().unwrap()
 }
 

@@ -45,7 +45,7 @@ struct Contest<'a> {
 }
 
 pub(crate) async fn world(plan: &Plan, record: &Record) {
-    let (fleet, managers) = fleet_and_managers(plan).await;
+    let (fleet, managers) = fleet_and_managers(plan);
     for link in fleet.links.iter().flatten() {
         link.set(SimNetwork::new().latency(millis(1)..=LATENCY));
     }

@@ -53,7 +53,7 @@ pub(crate) fn run_with(plan: &Plan, world: impl AsyncFnOnce(&Plan, &Record)) -> 
 }
 
 async fn world(plan: &Plan, record: &Record) {
-    let (fleet, managers) = fleet_and_managers(plan).await;
+    let (fleet, managers) = fleet_and_managers(plan);
     for round in 0..plan.rounds {
         record.note(format!("round {round}"));
         work(plan, record, &fleet, &managers, round).await;
@@ -70,7 +70,7 @@ async fn world(plan: &Plan, record: &Record) {
 }
 
 /// Returns the nodes of `plan`, and its managers with their ttls.
-pub(crate) async fn fleet_and_managers(plan: &Plan) -> (Fleet, Vec<(Redlock, Duration)>) {
+pub(crate) fn fleet_and_managers(plan: &Plan) -> (Fleet, Vec<(Redlock, Duration)>) {
     let mut fleet = Fleet {
         nodes: nodes(plan),
         links: Vec::new(),
@@ -80,10 +80,6 @@ pub(crate) async fn fleet_and_managers(plan: &Plan) -> (Fleet, Vec<(Redlock, Dur
         let (redlock, links, ttl) = manager(plan, &fleet.nodes, number as u64);
         fleet.links.push(links);
         managers.push((redlock, ttl));
-        if !plan.amnesia {
-            // The time of day of this manager starts now, so its clock is behind earlier ones.
-            sleep(millis(7)).await;
-        }
     }
     (fleet, managers)
 }
@@ -108,9 +104,13 @@ pub(crate) fn manager(
         .map(|(node, seed)| node.over(plan.network(), seed))
         .collect();
     let links = handles.iter().map(SimNode::link).collect();
-    let builder = handles
-        .into_iter()
-        .fold(Redlock::builder(), redlock::Builder::node);
+    let builder = Redlock::builder().nodes(handles);
+    // Without amnesia, each manager's clock is a few milliseconds behind the one before.
+    let lag = if plan.amnesia {
+        0
+    } else {
+        7 * number.cast_signed()
+    };
     let builder = match plan.kind {
         Kind::Rivals | Kind::Sick => builder,
         _ => builder.node_timeout(plan.node_timeout),
@@ -123,7 +123,7 @@ pub(crate) fn manager(
         .ignore_lost_keys(plan.ignores_lost_keys())
         .owner(format!("manager-{number}"))
         .simulation(seed)
-        .wrong_clock(plan.clock_error(number));
+        .wrong_clock(plan.clock_error(number) * 1_000 - lag);
     (builder.build().unwrap(), links, ttl)
 }
 

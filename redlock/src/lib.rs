@@ -56,6 +56,7 @@
 //! - [`Redlock::lock`] waits for a lock, and [`Redlock::try_lock`] fails if it is taken.
 //! - [`LockRequest::blocking`] acquires a lock in synchronous code.
 //! - [`Redlock::lock_any`] admits several clients at a time, like a semaphore.
+//! - [`Redlock::distribute`] shares partitions among workers, or elects a leader.
 //! - [`Redlock::watch`] follows who holds a lock, such as an elected leader.
 //! - [`Redlock::list`] shows which locks are held.
 //!
@@ -203,6 +204,7 @@ pub use error::{
 pub use lease::Lease;
 pub use lock::{Guard, LockRequest, MAX_ANY_NAMES};
 pub use manager::builder::Builder;
+pub use manager::distribute::{Assignment, Distribution};
 pub use manager::inspect::{Inspection, NodeInspection, NodeState};
 pub use manager::into_nodes::IntoNodes;
 pub use manager::list::{ListedLock, Listing};

@@ -99,6 +99,11 @@ impl LockRequest {
         self
     }
 
+    /// Checks the options, without any request.
+    pub(crate) fn check_settings(self) -> Result<(), LockError> {
+        self.settings.validated(&self.shared.nodes.limits).map(drop)
+    }
+
     /// Sets the lease time. Defaults to the builder's [`ttl`](crate::Builder::ttl).
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.settings.options.ttl = ttl;

@@ -4,6 +4,7 @@
 pub(crate) mod builder;
 mod locking;
 
+pub(crate) mod distribute;
 pub(crate) mod inspect;
 pub(crate) mod into_nodes;
 pub(crate) mod list;

@@ -2,6 +2,7 @@
 //!
 //! The model checker calls the same functions, so it checks the code that runs in production.
 
+pub(crate) mod distribution;
 pub(crate) mod fencing;
 pub(crate) mod handover;
 pub(crate) mod limits;

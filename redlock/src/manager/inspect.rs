@@ -184,13 +184,19 @@ impl NodeState {
     /// Returns the owner of each reader, if this is a shared lock.
     #[doc(hidden)]
     pub fn readers(&self) -> Vec<String> {
+        let leases = self.reader_leases().into_iter();
+        leases.map(|(value, _)| owner_of(value)).collect()
+    }
+
+    /// Returns the value and the remaining time of each reader, if this is a shared lock.
+    pub(super) fn reader_leases(&self) -> Vec<(&[u8], Duration)> {
         match self {
             Self::Held {
                 value,
                 remaining: Some(remaining),
                 ..
             } if holder_id(value) == SHARED_LOCK_PREFIX.as_bytes() => {
-                parse_reader_owners(value, *remaining)
+                parse_reader_leases(value, *remaining)
             }
             _ => Vec::new(),
         }
@@ -247,17 +253,18 @@ impl Redlock {
     }
 }
 
-/// Returns the owners of the unexpired readers in a shared lock's `value`, given the time
-/// `remaining` on its key. After the first line, the value has two lines per reader: the reader's
-/// own value, and how many milliseconds earlier than the key it expires.
-fn parse_reader_owners(value: &[u8], remaining: Duration) -> Vec<String> {
+/// Returns the unexpired readers in a shared lock's `value`, given the time `remaining` on its key.
+/// After the first line, the value has two lines per reader: the reader's own value, and how many
+/// milliseconds earlier than the key it expires.
+fn parse_reader_leases<'a>(value: &'a [u8], remaining: Duration) -> Vec<(&'a [u8], Duration)> {
     let lines: Vec<_> = value.split(|byte| *byte == b'\n').skip(1).collect();
-    let owner = |[value, early]: &[&[u8]; 2]| {
+    let lease = |[value, early]: &[&'a [u8]; 2]| {
         let early = str::from_utf8(early).ok()?.parse().ok()?;
-        (Duration::from_millis(early) < remaining).then(|| owner_of(value))
+        let left = remaining.saturating_sub(Duration::from_millis(early));
+        (!left.is_zero()).then_some((*value, left))
     };
     let (readers, _) = lines.as_chunks();
-    readers.iter().filter_map(owner).collect()
+    readers.iter().filter_map(lease).collect()
 }
 
 fn node_state_if_held(key: KeyState, max_ttl: Duration) -> Option<NodeState> {

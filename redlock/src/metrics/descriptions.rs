@@ -53,6 +53,12 @@ const METRICS: &[MetricDescription] = &[
         help: "tasks that are waiting for a lock right now",
     },
     MetricDescription {
+        name: "redlock_assigned_names",
+        kind: MetricKind::Gauge,
+        labels: "",
+        help: "names that this process holds through `distribute` right now",
+    },
+    MetricDescription {
         name: "redlock_held_seconds",
         kind: MetricKind::Histogram,
         labels: "",

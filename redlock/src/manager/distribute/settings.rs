@@ -1,0 +1,41 @@
+//! The settings of a distribution, and the lock requests that follow from them.
+
+use std::time::Duration;
+
+use crate::lock::LockRequest;
+use crate::manager::Redlock;
+use crate::protocol::distribution::pace::Pace;
+use crate::protocol::resource::Resource;
+
+const DEFAULT_GRACE: Duration = Duration::from_secs(5);
+
+pub(super) struct Settings {
+    pub(super) redlock: Redlock,
+    /// Sorted, and without duplicates.
+    pub(super) names: Resource,
+    pub(super) pace: Pace,
+    pub(super) grace: Duration,
+    pub(super) owner: Option<String>,
+}
+
+impl Settings {
+    pub(super) fn new(redlock: &Redlock, names: Resource) -> Self {
+        let ttl = redlock.shared.nodes.limits.ttl;
+        Self {
+            redlock: redlock.clone(),
+            names,
+            pace: Pace { ttl },
+            grace: DEFAULT_GRACE,
+            owner: None,
+        }
+    }
+
+    /// Returns the request for one of the names.
+    pub(super) fn request(&self, name: &str) -> LockRequest {
+        let request = self.redlock.try_lock(name).ttl(self.pace.ttl);
+        match &self.owner {
+            Some(owner) => request.owner(owner),
+            None => request,
+        }
+    }
+}

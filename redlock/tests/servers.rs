@@ -3,6 +3,7 @@
 mod cli;
 mod compatibility;
 mod diagnostics;
+mod distributing;
 mod leases;
 mod locking;
 mod nodes;

@@ -2,6 +2,7 @@
 
 mod cli;
 mod diagnostics;
+mod distributing;
 mod documents;
 mod features;
 mod foreign_urls;

@@ -4,6 +4,7 @@ pub(crate) mod accidents;
 pub(crate) mod agreement;
 pub(crate) mod cli;
 pub(crate) mod counters;
+pub(crate) mod crew;
 pub(crate) mod crontab;
 pub(crate) mod full_node;
 pub(crate) mod jobs;
@@ -25,6 +26,7 @@ pub(crate) mod shard_accidents;
 pub(crate) mod simulated;
 mod time;
 pub(crate) mod tls;
+pub(crate) mod topic;
 pub(crate) mod topologies;
 pub(crate) mod users;
 

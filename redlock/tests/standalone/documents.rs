@@ -3,12 +3,12 @@
 use testkit::documents::Document;
 
 /// Checks that a block of the document at `path` is `source` without its header.
-fn assert_shown(path: &str, source: &str) {
+fn assert_shown(path: &str, language: &str, source: &str) {
     let tested = source.replace("pub(crate) ", "");
     let (_header, tested) = tested.split_once("\n\n").unwrap();
     let page = Document::read(path);
     assert!(
-        page.in_language("rust").any(|block| block.text == tested),
+        page.in_language(language).any(|block| block.text == tested),
         "{path} lacks\n{tested}"
     );
 }
@@ -38,8 +38,15 @@ fn the_code_examples_of_the_guide_match_the_tested_sources() {
         include_str!("../support/recipes/passwords.rs"),
         include_str!("../support/recipes/scheduled_job.rs"),
     ] {
-        assert_shown("redlock/docs/guide.md", source);
+        assert_shown("redlock/docs/guide.md", "rust", source);
     }
+}
+
+#[test]
+fn the_consumer_of_the_guide_matches_the_tested_source() {
+    let source = include_str!("../support/recipes/partitions.rs");
+    let source = source.replace("use crate::support::topic::Topic;\n\n", "");
+    assert_shown("redlock/docs/guide.md", "rust,ignore", &source);
 }
 
 #[test]
@@ -48,6 +55,6 @@ fn the_code_examples_of_the_comparison_page_match_the_tested_sources() {
         include_str!("../support/recipes/with_rslock.rs"),
         include_str!("../support/recipes/with_redlock.rs"),
     ] {
-        assert_shown("redlock/docs/comparison.md", source);
+        assert_shown("redlock/docs/comparison.md", "rust", source);
     }
 }

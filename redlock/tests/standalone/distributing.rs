@@ -1,0 +1,5 @@
+//! Workers that share names.
+
+mod balancing;
+mod refusals;
+mod tasks;

@@ -13,7 +13,8 @@ pub(crate) struct Options {
     /// with its violations. From 1000000 on, managers have different settings and nodes have wrong
     /// clocks. From 2000000 on, counters expire and managers have wrong clocks. From 3000000 on,
     /// rivals race for a free lock. From 4000000 on, they compete next to sick nodes. From 5000000
-    /// on, running nodes lose keys. From 6000000 on, managers take turns with one name.
+    /// on, running nodes lose keys. From 6000000 on, managers take turns with one name. From
+    /// 7000000 on, workers distribute names.
     #[arg(long, value_name = "N")]
     seed: String,
     /// The bug to plant: `quorum-over-granted`, `validity-from-reply`, `heal-before-quorum`,
@@ -23,7 +24,8 @@ pub(crate) struct Options {
     /// `timer-leaves-floor`, `counter-hides-floor`, `counter-ends-before-timer`,
     /// `short-counter-above-mark` and `clock-ahead-raises-mark`. From seed 3000000 on also
     /// `ties-in-step` and `ties-not-retried`, from 4000000 on `splits-wait-in-full`, from
-    /// 5000000 on `marker-not-carried`, and from 6000000 on `ranks-ignore-arrival`.
+    /// 5000000 on `marker-not-carried`, from 6000000 on `ranks-ignore-arrival`, and from 7000000
+    /// on `tasks-outlive-their-lease` and `surplus-is-kept`.
     #[arg(long, value_name = "NAME")]
     bug: Option<String>,
 }

@@ -1,7 +1,7 @@
 //! The bugs that can be planted in child processes.
 
 /// Failpoints of `redlock` and `stock`, and a bug of a client that uses another lock library.
-pub const BUGS: [&str; 32] = [
+pub const BUGS: [&str; 33] = [
     "any-cluster-trusted",
     "changes-gaps-forgotten",
     "foreign-writes-blindly",
@@ -32,6 +32,7 @@ pub const BUGS: [&str; 32] = [
     "service-leaks-tasks",
     "service-queue-unbounded",
     "shard-guard-not-carried",
+    "surplus-is-kept",
     "validity-from-reply",
     "writers-leave-no-mark",
 ];

@@ -4,6 +4,7 @@
 mod foreign;
 mod orders;
 mod section;
+mod worker;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -80,7 +81,7 @@ pub async fn serve() -> anyhow::Result<()> {
     }
     work.over.store(true, Ordering::Relaxed);
     for task in tasks {
-        task.await?;
+        task.await??;
     }
     work.redlock.close(CLOSING).await;
     Ok(())
@@ -143,7 +144,10 @@ async fn vote(redlock: &Redlock) -> anyhow::Result<()> {
 }
 
 impl Work {
-    async fn task(self: Arc<Self>, number: u64) {
+    async fn task(self: Arc<Self>, number: u64) -> anyhow::Result<()> {
+        if self.orders.distributes {
+            return self.distribute().await;
+        }
         let mut rng =
             StdRng::seed_from_u64(self.orders.seed.wrapping_mul(1_000).wrapping_add(number));
         while !self.over.load(Ordering::Relaxed) {
@@ -154,6 +158,7 @@ impl Work {
             ))
             .await;
         }
+        Ok(())
     }
 
     /// Reports an event. Each event is one write, so a killed process leaves no partial line.

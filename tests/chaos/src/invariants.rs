@@ -1,6 +1,7 @@
 //! The invariants, one file each. They must hold under every fault. Each checks the record of a
 //! run, and returns its violations.
 
+pub(crate) mod balance;
 mod checkout;
 mod exclusion;
 mod holds;

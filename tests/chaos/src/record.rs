@@ -4,7 +4,7 @@
 pub(crate) mod locks;
 pub(crate) mod stock;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -125,6 +125,25 @@ impl Record {
             }
         }
         won
+    }
+
+    /// Returns how many sections each client is in, and has found valid since the last fault.
+    pub(crate) fn valid_sections(&self) -> BTreeMap<String, usize> {
+        let mut open = BTreeMap::new();
+        let heard = lock(&self.heard);
+        for Heard { client, event, .. } in heard.iter() {
+            match event {
+                Event::Still { section, at, .. } => open.insert((client, section), *at),
+                Event::Left { section, .. } => open.remove(&(client, section)),
+                _ => None,
+            };
+        }
+        let since = self.hurt_until();
+        let mut counts = BTreeMap::new();
+        for ((client, _), _) in open.into_iter().filter(|(_, at)| *at > since) {
+            *counts.entry(client.clone()).or_default() += 1;
+        }
+        counts
     }
 
     /// Returns the whole record, after the end of the run.

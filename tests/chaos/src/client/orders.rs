@@ -25,6 +25,8 @@ pub(crate) struct Orders {
     pub(crate) quarantine: bool,
     /// Whether the client reports that it is ready only after a first lock.
     pub(crate) warms_up: bool,
+    /// Whether the clients distribute the keys, instead of competing with these `habits`.
+    pub(crate) distributes: bool,
     pub(crate) habits: Habits,
     pub(crate) bug: Option<String>,
 }

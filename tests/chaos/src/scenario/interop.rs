@@ -99,6 +99,7 @@ fn orders(
         // The other libraries have no quarantine, and every node must vote for all clients alike.
         quarantine: false,
         warms_up: true,
+        distributes: false,
         habits: Habits {
             short_ms: 8,
             long: 5,

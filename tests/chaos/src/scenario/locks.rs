@@ -14,6 +14,7 @@ use crate::child::{Child, again};
 use crate::client::{self, Event, Habits, Orders};
 use crate::faults::client::Member;
 use crate::faults::link::Link;
+use crate::invariants::balance::until_balanced;
 use crate::invariants::recovery::work_until;
 use crate::ledger;
 use crate::plan::{self, Choice};
@@ -38,6 +39,8 @@ pub(crate) struct LockStage {
     /// The longest pause of a task between two leases.
     pub(crate) pause_ms: u64,
     pub(crate) quarantine: bool,
+    /// Whether the clients distribute the keys, instead of competing with these `habits`.
+    pub(crate) distributes: bool,
     pub(crate) habits: Habits,
     pub(crate) lanes: usize,
     pub(crate) menu: fn(&LockWorld) -> Vec<Choice>,
@@ -94,7 +97,11 @@ pub(super) async fn run(
     let until = Instant::now() + length;
     let steps = plan::random(settings.seed, length, stage.lanes, &(stage.menu)(&world));
     plan::carry_out(steps, record).await?;
-    work_until(until, record).await;
+    if stage.distributes {
+        until_balanced(stage.keys, stage.clients, TTL, record).await;
+    } else {
+        work_until(until, record).await;
+    }
     finish(&world.clients, record).await;
     history(record, &ledger, &keys(stage.keys)).await
 }
@@ -121,6 +128,7 @@ impl LockStage {
             pause_ms: self.pause_ms,
             quarantine: self.quarantine,
             warms_up: true,
+            distributes: self.distributes,
             // Some clients only read, because the readers of a process always wait for its writers.
             habits: if number.is_multiple_of(2) && self.habits.reads > 0 {
                 Habits {

@@ -27,6 +27,12 @@ async fn chaos_catches_locks_that_do_not_carry_the_marker() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn chaos_catches_workers_that_keep_their_surplus() {
+    let invariant = "nothing odd was seen: 10 keys are not balanced";
+    caught("surplus-is-kept", "lock-workers", invariant).await;
+}
+
 /// Runs the first episode of `lock-sentinel`: a planned failover beside a stale Sentinel.
 async fn makes_two_guards_at_a_failover(bug: &str) {
     caught_within(SHORT, 8, (bug, "lock-sentinel", "no two valid guards")).await;

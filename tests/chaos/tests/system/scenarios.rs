@@ -16,6 +16,7 @@ scenarios! {
     lock_partition: "lock-partition",
     lock_cut_off: "lock-cut-off",
     lock_clients: "lock-clients",
+    lock_workers: "lock-workers",
     lock_clocks: "lock-clocks",
     lock_sentinel: "lock-sentinel",
     lock_cluster: "lock-cluster",

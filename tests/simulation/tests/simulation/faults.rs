@@ -90,7 +90,7 @@ pub(crate) fn lose_keys(record: &Record, number: usize, node: &SimNode, rng: &mu
     }
 }
 
-async fn crash(
+pub(crate) async fn crash(
     plan: &Plan,
     record: &Record,
     node: (usize, &SimNode),

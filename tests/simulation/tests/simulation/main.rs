@@ -6,8 +6,8 @@
 //! runs managers with different settings. `resting.rs` lets counters expire among clients with
 //! wrong clocks. `slots.rs` runs tasks that want any of several names, and `long_holds.rs` locks
 //! that outlast `max_ttl`. `rivals.rs` checks that a free lock finds a winner, and `sick.rs` that
-//! slow nodes cost no more than dead ones. `turns.rs` checks the order of waiters.
-//! `tests/README.md` explains how to replay a seed.
+//! slow nodes cost no more than dead ones. `turns.rs` checks the order of waiters, and `workers.rs`
+//! that workers distribute names. `tests/README.md` explains how to replay a seed.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
 #![allow(
     clippy::unwrap_used,
@@ -25,12 +25,13 @@ mod rivals;
 mod sick;
 mod slots;
 mod turns;
+mod workers;
 mod world;
 
 use std::ops::Range;
 use std::process::Command;
 
-use plan::{LOSSES, MIXED, Plan, RESTING, RIVALS, SICK, TURNS};
+use plan::{LOSSES, MIXED, Plan, RESTING, RIVALS, SICK, TURNS, WORKERS};
 use record::Report;
 use world::run;
 
@@ -40,6 +41,7 @@ const SHARE: u64 = SEEDS / 4;
 /// These worlds take much longer, so a normal run has fewer of them.
 const SICK_SEEDS: Range<u64> = SICK..SICK + 40;
 const LOSSES_SEEDS: Range<u64> = LOSSES..LOSSES + 200;
+const WORKERS_SEEDS: Range<u64> = WORKERS..WORKERS + 200;
 
 /// The planted bug of this process.
 fn bug() -> Option<String> {
@@ -160,12 +162,20 @@ fn waiting_managers_progress_while_lists_fail_and_keep_their_order_while_nothing
 }
 
 #[test]
+fn workers_never_run_two_tasks_for_a_name_and_are_balanced_soon_after_the_last_fault() {
+    let report = run_all(WORKERS_SEEDS);
+    insist(&report);
+    assert_eq!(report.met.missing(&workers::WANTED), [""; 0]);
+}
+
+#[test]
 fn the_same_simulation_seed_gives_an_identical_history() {
     for seed in (0..20)
         .chain(RESTING..RESTING + 5)
         .chain(RIVALS..RIVALS + 5)
         .chain(SICK..SICK + 2)
         .chain(TURNS..TURNS + 5)
+        .chain(WORKERS..WORKERS + 5)
     {
         let (first, second) = (run(&Plan::new(seed)), run(&Plan::new(seed)));
         for (line, (one, other)) in first.history.iter().zip(&second.history).enumerate() {
@@ -316,6 +326,16 @@ fn the_simulation_catches_split_attempts_that_wait_for_a_sick_node() {
 #[test]
 fn the_simulation_catches_waiters_that_are_served_in_a_random_order() {
     caught_among(TURNS..TURNS + SHARE, "ranks-ignore-arrival", "overtakes");
+}
+
+#[test]
+fn the_simulation_catches_a_task_that_outlives_its_lease() {
+    caught_among(WORKERS_SEEDS, "tasks-outlive-their-lease", "two tasks");
+}
+
+#[test]
+fn the_simulation_catches_workers_that_keep_their_surplus() {
+    caught_among(WORKERS_SEEDS, "surplus-is-kept", "not balanced");
 }
 
 /// Runs the worlds with resting names, and expects a token that does not grow.

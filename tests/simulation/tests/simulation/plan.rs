@@ -28,6 +28,9 @@ pub(crate) const LOSSES: u64 = 5_000_000;
 /// From this seed on managers take turns with one name.
 pub(crate) const TURNS: u64 = 6_000_000;
 
+/// From this seed on workers distribute names.
+pub(crate) const WORKERS: u64 = 7_000_000;
+
 /// The kinds of worlds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -44,6 +47,8 @@ pub(crate) enum Kind {
     Losses,
     /// `turns.rs` runs these worlds.
     Turns,
+    /// Managers have the default settings. `workers.rs` runs these worlds.
+    Workers,
 }
 
 /// The settings of a world.
@@ -120,7 +125,7 @@ impl Plan {
                 quiet: millis(500)..=millis(4_000),
                 ..plan
             },
-            TURNS.. => Self {
+            TURNS..WORKERS => Self {
                 kind: Kind::Turns,
                 nodes: [1, 3, 5][plan.rng(1).random_range(0..3)],
                 managers: plan.rng(2).random_range(2..=5),
@@ -129,6 +134,18 @@ impl Plan {
                 ttl: millis(1_500),
                 amnesia: true,
                 restart_guard: RestartGuard::Off,
+                ..plan
+            },
+            WORKERS.. => Self {
+                kind: Kind::Workers,
+                nodes: [1, 3, 3, 5][plan.rng(1).random_range(0..4)],
+                managers: plan.rng(2).random_range(2..=5),
+                round: millis(40_000),
+                ttl: millis(10_000),
+                quiet: millis(1_000)..=millis(25_000),
+                amnesia: true,
+                restart_guard: RestartGuard::MaxTtl,
+                loss: 0.0,
                 ..plan
             },
         }

@@ -12,7 +12,7 @@ use crate::client::Client;
 use crate::faults::{Fleet, faults, list_faults};
 use crate::plan::{DRIFT, Kind, Plan, millis};
 use crate::record::{Record, Report};
-use crate::{mixed, resting, rivals, sick, turns};
+use crate::{mixed, resting, rivals, sick, turns, workers};
 
 /// One world in this many ends with a rush of readers.
 const RUSHES: u64 = 4;
@@ -32,6 +32,7 @@ pub(crate) fn run(plan: &Plan) -> Report {
         Kind::Rivals => run_with(plan, rivals::world),
         Kind::Sick => run_with(plan, sick::world),
         Kind::Turns => run_with(plan, turns::world),
+        Kind::Workers => run_with(plan, workers::world),
     }
 }
 
@@ -112,7 +113,7 @@ pub(crate) fn manager(
         7 * number.cast_signed()
     };
     let builder = match plan.kind {
-        Kind::Rivals | Kind::Sick => builder,
+        Kind::Rivals | Kind::Sick | Kind::Workers => builder,
         _ => builder.node_timeout(plan.node_timeout),
     };
     let builder = builder

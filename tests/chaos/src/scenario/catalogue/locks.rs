@@ -23,8 +23,8 @@ const LOCKS: &[Invariant] = &[Exclusion, Tokens, StaleWrites, Recovery];
 /// case only tokens that nodes granted must grow: see the table in the README.
 const WITHOUT_CLOCKS: &[Invariant] = &[Tokens, StaleWrites, Recovery];
 
-/// These scenarios check by themselves that each client works again after each fault.
-const TOPOLOGY: &[Invariant] = &[Exclusion, Tokens, StaleWrites];
+/// These scenarios check by themselves that each client works again after the faults.
+const CHECKS_OWN_RECOVERY: &[Invariant] = &[Exclusion, Tokens, StaleWrites];
 
 const HABITS: Habits = Habits {
     short_ms: 8,
@@ -66,6 +66,7 @@ fn stage(menu: fn(&LockWorld) -> Vec<Choice>) -> LockStage {
         node_timeout: Duration::from_millis(100),
         pause_ms: 20,
         quarantine: true,
+        distributes: false,
         habits: HABITS,
         lanes: 2,
         menu,
@@ -202,6 +203,24 @@ pub(super) fn all() -> Vec<Scenario> {
             stage(clients),
         ),
         Scenario {
+            length: Duration::from_secs(16),
+            holds: CHECKS_OWN_RECOVERY,
+            ..scenario(
+                "lock-workers",
+                "four workers distribute ten keys, and are killed, paused, restarted and cut off, while nodes die",
+                LockStage {
+                    nodes: 3,
+                    links: true,
+                    clients: 4,
+                    keys: 10,
+                    tasks: 1,
+                    distributes: true,
+                    lanes: 3,
+                    ..stage(workers)
+                },
+            )
+        },
+        Scenario {
             holds: WITHOUT_CLOCKS,
             needs: clock::available,
             ..scenario(
@@ -234,7 +253,7 @@ pub(super) fn all() -> Vec<Scenario> {
             name: "lock-sentinel",
             about: "a machine is cut off or dies with its server, Sentinel and clients, or the primary fails together with a Sentinel",
             length: Duration::from_secs(40),
-            holds: TOPOLOGY,
+            holds: CHECKS_OWN_RECOVERY,
             stage: Stage::Topology(Topology::Sentinels),
             needs: anywhere,
         },
@@ -242,7 +261,7 @@ pub(super) fn all() -> Vec<Scenario> {
             name: "lock-cluster",
             about: "a cluster's shards restart, are flushed, fail over with and without a loss, or freeze; slots move, and a shard joins and leaves an address that is reused",
             length: Duration::from_secs(15),
-            holds: TOPOLOGY,
+            holds: CHECKS_OWN_RECOVERY,
             stage: Stage::Topology(Topology::Cluster),
             needs: anywhere,
         },
@@ -364,18 +383,38 @@ fn cut_off(world: &LockWorld) -> Vec<Choice> {
     ]
 }
 
+fn member(world: &LockWorld, lasts: std::ops::RangeInclusive<u64>, how: MemberHow) -> Choice {
+    let clients = world.clients.clone();
+    Choice::new(lasts, clients.len(), move |target| MemberFault {
+        member: clients[target].clone(),
+        how: how.clone(),
+    })
+}
+
 fn clients(world: &LockWorld) -> Vec<Choice> {
-    let member = |lasts, how: MemberHow| {
-        let clients = world.clients.clone();
-        Choice::new(lasts, clients.len(), move |target| MemberFault {
-            member: clients[target].clone(),
-            how: how.clone(),
-        })
-    };
     vec![
-        member(2_200..=3_500, MemberHow::Pause),
-        member(100..=500, MemberHow::Kill),
-        member(10..=20, MemberHow::DropFutures),
+        member(world, 2_200..=3_500, MemberHow::Pause),
+        member(world, 100..=500, MemberHow::Kill),
+        member(world, 10..=20, MemberHow::DropFutures),
+    ]
+}
+
+/// Only the first node dies, so that a new process finds a quorum.
+fn workers(world: &LockWorld) -> Vec<Choice> {
+    let (links, node) = (world.links.clone(), world.nodes.nodes[0].clone());
+    vec![
+        member(world, 10..=500, MemberHow::Kill),
+        member(world, 1_500..=3_000, MemberHow::Kill),
+        member(world, 2_200..=3_500, MemberHow::Pause),
+        member(world, 10..=1_000, MemberHow::Restart),
+        Choice::new(500..=3_000, links.len(), move |target| LinkFault {
+            links: links[target].clone(),
+            trouble: Trouble::BlackHole,
+        }),
+        Choice::new(200..=1_500, 1, move |_| NodeFault {
+            node: node.clone(),
+            how: How::KillAndForget,
+        }),
     ]
 }
 

@@ -74,6 +74,7 @@ impl Clients {
             pause_ms: 100,
             quarantine: true,
             warms_up: true,
+            distributes: false,
             habits: HOLDING,
             bug: settings.bug.clone(),
         };

@@ -19,7 +19,14 @@ pub(crate) struct Need {
 }
 
 /// The packages whose tests start no SQL server.
-const LOCKS_ONLY: [&str; 5] = ["redlock", "blocking-locks", "election", "quickstart", "web"];
+const LOCKS_ONLY: [&str; 6] = [
+    "redlock",
+    "blocking-locks",
+    "election",
+    "partitions",
+    "quickstart",
+    "web",
+];
 
 /// Tests of Sentinel and of wrong clocks cannot use a container.
 const REDIS: Need = Need {

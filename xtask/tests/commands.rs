@@ -8,7 +8,7 @@ use std::time::Instant;
 use testkit::documents::{Document, UNSET_SETTINGS, all, root};
 
 /// The beginnings of commands that are not run, each with the reason.
-const LEFT_OUT: [(&str, &str); 23] = [
+const LEFT_OUT: [(&str, &str); 24] = [
     ("format", CHECKED_BY_LINT),
     ("xtask api", CHECKED_BY_LINT),
     ("xtask lint", "CI runs it"),
@@ -30,6 +30,10 @@ const LEFT_OUT: [(&str, &str); 23] = [
     ("run -p quickstart", NEEDS_A_SERVER),
     ("run -p blocking-locks", NEEDS_A_SERVER),
     ("run -p election", NEEDS_A_SERVER),
+    (
+        "run -p partitions",
+        "it waits for input; the suite tests it",
+    ),
     ("run -p web", NEEDS_A_SERVER),
     ("run -p checkout", NEEDS_A_SERVER),
 ];

@@ -1,13 +1,14 @@
-//! Leader election: one of several processes leads. When it dies, another one takes over, and all
-//! processes learn its name.
+//! Leader election: one of several processes leads. When it stops or dies, the one that has waited
+//! longest takes over, and all processes learn its name.
 //!
 //! Set `REDLOCK_NODES` to three Redis servers. Start `cargo run -p election -- ada` in one
-//! terminal, and the same with other names in others. Ctrl-C kills the leader.
+//! terminal, and the same with other names in others. Ctrl-C stops the leader gracefully, and
+//! `kill -9` lets it crash.
 
 use std::time::Duration;
 
 use anyhow::Context as _;
-use redlock::{LockState, Redlock, RunError};
+use redlock::{Assignment, LockState, Redlock};
 
 /// When a leader dies, it takes this long until another process can take over.
 const LEADER_TTL: Duration = Duration::from_secs(2);
@@ -28,25 +29,30 @@ async fn main() -> anyhow::Result<()> {
         .build()?;
 
     tokio::spawn(print_leader_changes(redlock.clone()));
-    loop {
-        // Waits until there is no other leader. If the lock is lost, the work stops.
-        let campaign = redlock.lock("leader").wait(None);
-        match campaign
-            .run(async |lease| lead(&name, lease.fence().get()).await)
-            .await
-        {
-            Err(RunError::Lost(reason)) => {
-                println!("I have lost the lock, and will campaign again: {reason}")
-            }
-            ended => return Ok(ended?),
-        }
-    }
+    // With a single name, one process runs the task, and the others stand by.
+    redlock
+        .distribute(["leader"])
+        .until(tokio::signal::ctrl_c())
+        .run(async |term| lead(&name, term).await)
+        .await?
 }
 
 /// Does what only one process may do. Each leader has a larger token than those before it.
-async fn lead(name: &str, token: u64) {
-    println!("I am {name}, and lead with the token {token}");
-    std::future::pending().await
+async fn lead(name: &str, term: &Assignment) -> anyhow::Result<()> {
+    let _leading = Leading;
+    println!("I am {name}, and lead with the token {}", term.fence());
+    term.stopping().await;
+    println!("I finish my work while I still lead");
+    Ok(())
+}
+
+/// A task that loses its lock is cancelled, so only a destructor sees every end of a term.
+struct Leading;
+
+impl Drop for Leading {
+    fn drop(&mut self) {
+        println!("I no longer lead");
+    }
 }
 
 /// Prints the leader whenever it changes. This is only a hint: holding the lock is the only proof

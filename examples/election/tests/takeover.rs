@@ -1,4 +1,4 @@
-//! Three candidates, each a process: the leaders are killed, one after the other.
+//! Candidates, each a process: their leaders are killed, deposed or stopped.
 
 use std::process::Stdio;
 
@@ -44,7 +44,7 @@ async fn elected(
                     None,
                     "two leaders"
                 );
-            } else if line.starts_with("I have lost") {
+            } else if line.starts_with("I no longer lead") {
                 leader.take_if(|(leader, _)| *leader == from);
             } else if let Some(name) = line.strip_suffix(" leads").filter(|name| *name != from) {
                 told.push(name.to_owned());
@@ -93,9 +93,27 @@ async fn a_deposed_leader_campaigns_again_and_an_outage_reports_the_leader_as_un
     let _candidate = start("ada", &server.url(), sender.clone());
     said(&mut lines, "I am ada").await;
     server.command(&["DEL", "leader"]).await.unwrap();
-    said(&mut lines, "I have lost").await;
+    said(&mut lines, "I no longer lead").await;
     said(&mut lines, "I am ada").await;
     server.pause().await.unwrap();
     let _follower = start("ben", &server.url(), sender);
     said(&mut lines, "the leader is unknown").await;
+}
+
+#[tokio::test]
+async fn a_leader_finishes_its_work_after_ctrl_c_and_the_next_one_leads() {
+    let server = RedisServer::start().await.unwrap();
+    let (sender, mut lines) = unbounded_channel();
+    let mut leader = start("ada", &server.url(), sender);
+    said(&mut lines, "I am ada").await;
+    let (other_sender, mut other_lines) = unbounded_channel();
+    let _follower = start("ben", &server.url(), other_sender);
+    said(&mut other_lines, "ada leads").await;
+
+    let id = leader.id().unwrap().to_string();
+    let interrupt = Command::new("kill").args(["-INT", &id]).status();
+    assert!(interrupt.await.unwrap().success());
+    said(&mut lines, "I finish my work").await;
+    assert!(leader.wait().await.unwrap().success());
+    said(&mut other_lines, "I am ben").await;
 }

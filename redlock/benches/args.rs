@@ -25,8 +25,8 @@ pub(crate) struct Args {
     /// Tasks in throughput, habits and cluster. The tables for the page assume the default
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) tasks: u32,
-    /// Runs only the variants of handover and other-requests whose names contain this text. May be
-    /// repeated
+    /// Runs only the variants of handover, other-requests and distribute whose names contain this
+    /// text. May be repeated
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
     /// The maxmemory-policy of the nodes, which never fill up
@@ -101,6 +101,9 @@ pub(crate) enum Workload {
     Cluster,
     /// 3,000 waiters after their server hung for 2 s
     Recovery,
+    /// Workers that share 1, 12 or 1,024 names, and join, stop and crash
+    #[cfg(feature = "internals")]
+    Distribute,
 }
 
 impl Args {

@@ -4,8 +4,9 @@ use testkit::measure::{self, Bar, Column, Panel, Row, Sheet, Table};
 
 use crate::contender::Kind;
 use crate::workload::measures::{
-    ACQUIRE_P50, ACQUIRE_P99, BUSY, CORES, FIRST_GRANT_P50, FIRST_GRANT_P99, LEFT, LOST, MEMORY,
-    OVERTAKING, RATE, SCOPE, SERVED, WAIT_MAX, WAIT_MEAN, WAIT_P99,
+    ACQUIRE_P50, ACQUIRE_P99, AFTER_CRASH, AFTER_JOIN, AFTER_STOP, BUSY, CORES, FIRST_GRANT_P50,
+    FIRST_GRANT_P99, JOIN, LEFT, LOST, MEMORY, MOVES, OVERTAKING, RATE, REQUESTS, ROLLOUT_GAP,
+    ROLLOUT_REQUESTS, SCOPE, SERVED, WAIT_MAX, WAIT_MEAN, WAIT_P99,
 };
 
 const REDLOCK: Column = column(Kind::Redlock);
@@ -13,7 +14,7 @@ const RSLOCK: Column = column(Kind::Rslock);
 const COLUMNS: &[Column] = &[REDLOCK, column(Kind::Release), RSLOCK, column(Kind::Bare)];
 
 #[rustfmt::skip]
-const TABLES: [(&str, &[Row]); 13] = [
+const TABLES: [(&str, &[Row]); 14] = [
     ("locks per second, with 64 tasks", &[
         Row::new("one node", "throughput: 1 node", RATE),
         Row::new("three nodes", "throughput: 3 nodes", RATE),
@@ -93,6 +94,25 @@ const TABLES: [(&str, &[Row]); 13] = [
         Row::new("utilisation of 8 slots by 64 tasks of one manager", "slots: one manager", BUSY),
         Row::new("the same, with four managers", "slots: four managers", BUSY),
         Row::new("time to serve 3,000 waiting tasks after their node hung for 2 s", "recovery: after a hang", SERVED),
+    ]),
+    ("workers that share names", &[
+        Row::new("one name: time without a leader after a stop", "distribute: 1 name", AFTER_STOP),
+        Row::new("12 names: time until a new worker has its share", "distribute: 12 names", JOIN),
+        Row::new("names that move for it", "distribute: 12 names", MOVES),
+        Row::new("longest time without a task, in that join", "distribute: 12 names", AFTER_JOIN),
+        Row::new("the same after a stop", "distribute: 12 names", AFTER_STOP),
+        Row::new("the same in a rolling restart", "distribute: 12 names", ROLLOUT_GAP),
+        Row::new("the same after a crash", "distribute: 12 names", AFTER_CRASH),
+        Row::new("requests per second to each node", "distribute: 12 names", REQUESTS),
+        Row::new("the same in a rolling restart", "distribute: 12 names", ROLLOUT_REQUESTS),
+        Row::new("1,024 names: time until a new worker has its share", "distribute: 1,024 names", JOIN),
+        Row::new("names that move for it", "distribute: 1,024 names", MOVES),
+        Row::new("longest time without a task, in that join", "distribute: 1,024 names", AFTER_JOIN),
+        Row::new("the same after a stop", "distribute: 1,024 names", AFTER_STOP),
+        Row::new("the same in a rolling restart", "distribute: 1,024 names", ROLLOUT_GAP),
+        Row::new("the same after a crash", "distribute: 1,024 names", AFTER_CRASH),
+        Row::new("requests per second to each node", "distribute: 1,024 names", REQUESTS),
+        Row::new("the same in a rolling restart", "distribute: 1,024 names", ROLLOUT_REQUESTS),
     ]),
 ];
 

@@ -8,6 +8,9 @@ mod contended_tasks;
 mod contest;
 mod cycles;
 mod distant_nodes;
+// Releases that lack `distribute` are measured without this feature.
+#[cfg(feature = "internals")]
+mod distribute;
 mod figures;
 mod free;
 mod free_lock;
@@ -75,6 +78,8 @@ pub(crate) async fn run(
         Workload::UnevenNodes => uneven_nodes::run(bench, report).await,
         Workload::Cluster => cluster::run(bench, report).await,
         Workload::Recovery => recovery::run(bench, report).await,
+        #[cfg(feature = "internals")]
+        Workload::Distribute => distribute::run(bench, report).await,
         Workload::BesideReaders => beside_readers::run(bench, report).await,
     }
 }

@@ -44,3 +44,15 @@ pub(crate) const SERVED: Measure = Measure::new("all served", Unit::Seconds);
 pub(crate) const LOST: Measure = Measure::new("leases lost", Unit::Number);
 pub(crate) const CORES: Measure = Measure::new("cores of the client", Unit::Number);
 pub(crate) const MEMORY: Measure = Measure::new("memory a lease", Unit::Bytes);
+
+/// The time from the start of a worker until it has its share.
+pub(crate) const JOIN: Measure = Measure::new("join", Unit::Seconds);
+pub(crate) const MOVES: Measure = Measure::new("moves of a join", Unit::Number);
+/// The longest time that a name has no task.
+pub(crate) const AFTER_JOIN: Measure = Measure::new("gap of a join", Unit::Seconds);
+pub(crate) const AFTER_STOP: Measure = Measure::new("gap of a stop", Unit::Seconds);
+pub(crate) const AFTER_CRASH: Measure = Measure::new("gap of a crash", Unit::Seconds);
+pub(crate) const ROLLOUT_GAP: Measure = Measure::new("gap of a rollout", Unit::Seconds);
+/// The requests to one node in a second.
+pub(crate) const REQUESTS: Measure = Measure::new("requests", Unit::Number);
+pub(crate) const ROLLOUT_REQUESTS: Measure = Measure::new("requests in a rollout", Unit::Number);

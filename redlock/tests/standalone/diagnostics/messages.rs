@@ -15,7 +15,7 @@ fn over_fresh_nodes(name: &str) -> Redlock {
 
 fn assert_one_line_explains_the_wait(name: &str) {
     let lines = logs::about(name);
-    let [(tracing::Level::INFO, line)] = &lines[..] else {
+    let [(tracing::Level::WARN, line)] = &lines[..] else {
         panic!("{lines:?}");
     };
     for words in ["started recently", "another 12 s", "`RestartGuard::Off`"] {

@@ -3,6 +3,7 @@
 mod assignment;
 mod membership;
 mod settings;
+mod tasks;
 mod worker;
 
 use std::fmt;
@@ -10,12 +11,13 @@ use std::future::{Pending, pending};
 use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use futures_util::future::join;
 use tokio::sync::mpsc;
 
 pub use self::assignment::Assignment;
 use self::assignment::serve;
 use self::settings::Settings;
+use self::tasks::Tasks;
 use self::worker::Worker;
 use super::Redlock;
 use crate::background::with_timers;
@@ -115,7 +117,9 @@ impl<Shutdown: Future> Distribution<Shutdown> {
     /// | panics | the other tasks are cancelled, all names are released, and the panic propagates |
     ///
     /// All tasks are polled within this one future, so they may borrow, but must not block. Spawn
-    /// heavy work on a `tokio::task::JoinSet` that the task owns, which aborts it with the task.
+    /// heavy work on a `tokio::task::JoinSet` that the task owns, which aborts it at its next await
+    /// when the task ends. Nothing can abort a running `spawn_blocking` task, so let it check
+    /// [`Assignment::is_stopping`] between steps.
     ///
     /// `task` must be an async closure, so write `async |name| { … }` rather than
     /// `|name| async { … }`.
@@ -142,7 +146,7 @@ impl<Shutdown: Future> Distribution<Shutdown> {
     ) -> Result<Result<(), E>, LockError> {
         let Self { settings, shutdown } = self;
         let mut worker = Worker::new(&settings)?;
-        let mut tasks = FuturesUnordered::new();
+        let mut tasks = Tasks::new();
         let result = {
             let (sender, mut locked) = mpsc::unbounded_channel();
             let mut shutdown = pin!(shutdown);
@@ -165,7 +169,7 @@ impl<Shutdown: Future> Distribution<Shutdown> {
             result
         };
         // Leave first, so that the others are already looking when the names come free.
-        futures_util::future::join(worker.leave(), stopping).await.1
+        join(worker.leave(), stopping).await.1
     }
 }
 

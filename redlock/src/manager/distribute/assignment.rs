@@ -2,8 +2,10 @@
 
 use std::fmt;
 use std::ops::Deref;
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -47,7 +49,7 @@ impl Assignment {
     ///
     /// This method is cancel safe, because it only waits.
     pub async fn stopping(&self) {
-        let mut phase = self.progress.0.subscribe();
+        let mut phase = self.progress.phase.subscribe();
         tokio::select! {
             biased;
             _ = phase.wait_for(|phase| *phase != Phase::Running) => {}
@@ -74,30 +76,41 @@ impl fmt::Debug for Assignment {
     }
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
-    #[default]
     Running,
     Stopping,
     Released,
 }
 
-/// The phase of a name, which the worker and the task share.
+/// What the worker and the task share about a name.
 #[derive(Clone)]
-pub(super) struct Progress(watch::Sender<Phase>);
+pub(super) struct Progress {
+    phase: watch::Sender<Phase>,
+    /// The lease of the task's latest run.
+    lease: Arc<Mutex<Lease>>,
+}
 
 impl Progress {
-    pub(super) fn new() -> Self {
-        Self(watch::Sender::new(Phase::default()))
+    pub(super) fn new(lease: &Lease) -> Self {
+        Self {
+            phase: watch::Sender::new(Phase::Running),
+            lease: Arc::new(Mutex::new(lease.clone())),
+        }
     }
 
     pub(super) fn phase(&self) -> Phase {
-        *self.0.borrow()
+        *self.phase.borrow()
+    }
+
+    /// Whether the name is locked. Unlike the phase, this is right before the task is polled again.
+    pub(super) fn is_locked(&self) -> bool {
+        self.lease.lock().is_valid()
     }
 
     /// Moves on to `next`, unless the name is past it.
     pub(super) fn advance(&self, next: Phase) {
-        self.0.send_modify(|phase| *phase = next.max(*phase));
+        self.phase.send_modify(|phase| *phase = next.max(*phase));
     }
 }
 
@@ -123,7 +136,7 @@ pub(super) async fn serve<E>(
         let assignment = Assignment {
             lease: Lease::clone(&guard),
             progress: progress.clone(),
-            stop_margin: settings.pace.stop_margin(),
+            stop_margin: settings.stop_margin(),
         };
         let pause = sleep(settings.pace.tick());
         let result = run_with_grace(&assignment, settings.grace, task.clone()).await;
@@ -136,7 +149,11 @@ pub(super) async fn serve<E>(
             };
         let _ = guard.release().await;
         // Each run gets a new lease, because a row can be claimed only once with each token.
-        if runs_again && let Ok(next) = settings.request(assignment.name()).await {
+        if runs_again
+            && let Ok(next) = settings.request(assignment.name()).await
+            && progress.phase() == Phase::Running
+        {
+            *progress.lease.lock() = Lease::clone(&next);
             guard = next;
         } else {
             break result;

@@ -50,7 +50,10 @@ impl<'a> Membership<'a> {
         // Release a lost lease first, because the nodes may still list it.
         drop(self.guard.take_if(|guard| !guard.is_valid()));
         if !keeps_place {
-            self.label.place = self.members(CONNECT_GRACE_PERIOD).await?.next_place();
+            let members = self.members(CONNECT_GRACE_PERIOD).await?;
+            // The time of day also puts it behind older members that are not listed right now.
+            let time = self.settings.redlock.shared.nodes.clock.unix_micros();
+            self.label.place = members.next_place().max(time);
         }
         let request = self.settings.redlock.try_lock_shared(&self.group);
         let request = request

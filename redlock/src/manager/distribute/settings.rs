@@ -30,6 +30,12 @@ impl Settings {
         }
     }
 
+    /// Returns the validity at which a task is told to stop: a quarter of what a new lease has.
+    pub(super) fn stop_margin(&self) -> Duration {
+        let max_hold = self.redlock.max_hold.unwrap_or(Duration::MAX);
+        self.pace.ttl.min(max_hold) / 4
+    }
+
     /// Returns the request for one of the names.
     pub(super) fn request(&self, name: &str) -> LockRequest {
         let request = self.redlock.try_lock(name).ttl(self.pace.ttl);

@@ -66,13 +66,23 @@ impl<'a> Worker<'a> {
         loop {
             ticks.tick().await;
             self.check_tasks();
-            let needs_to_join = !self.membership.is_valid() || self.balance.is_starving(self.now());
-            if !needs_to_join {
+            if self.membership.is_valid() && !self.can_ask_for_names_back().await {
                 self.tick(&locked).await;
             } else if let Err(error) = self.join().await {
                 return error;
             }
         }
+    }
+
+    /// Whether the worker is starving, and could lock the names that joining again would free.
+    async fn can_ask_for_names_back(&mut self) -> bool {
+        let Some(name) = self.balance.starves_for(self.now()) else {
+            return false;
+        };
+        self.balance.restart_clocks(self.now());
+        // Only a request that gets through learns that the name is held.
+        let result = self.settings.request(self.names[name].0).await;
+        result.is_err_and(|error| error.is_contended())
     }
 
     /// Tells all tasks to stop, and leaves the group.
@@ -86,9 +96,11 @@ impl<'a> Worker<'a> {
     /// Tries to join the group. Fails only if retrying is pointless.
     async fn join(&mut self) -> Result<(), LockError> {
         // A worker that has been away must not come back as the oldest, and unseat a leader.
-        let keeps_place = self.membership.is_valid() || !self.tasks.is_empty();
+        let is_member = self.membership.is_valid();
+        let keeps_place = is_member || self.tasks.values().any(Progress::is_locked);
         match self.membership.join(keeps_place).await {
             Ok(()) => sleep(self.settings.pace.gathering()).await,
+            Err(_) if is_member => {}
             Err(
                 error @ LockError::Unavailable {
                     is_lasting: true, ..
@@ -122,7 +134,6 @@ impl<'a> Worker<'a> {
     }
 
     async fn tick(&mut self, locked: &UnboundedSender<LockedName>) {
-        let start = self.now();
         self.membership.renew().await;
         let me = self.membership.label();
         let members = self.membership.members(Duration::ZERO).await.ok();
@@ -134,7 +145,8 @@ impl<'a> Worker<'a> {
         for name in self.balance.start_tick(quota, change, self.now()) {
             self.tasks[&name].advance(Phase::Stopping);
         }
-        let mut batch = self.balance.first_batch(self.now());
+        let start = self.now();
+        let mut batch = self.balance.first_batch(start);
         while !batch.is_empty() {
             let seen = self.read(batch).await;
             let wanted = self.balance.choose(seen, self.now());
@@ -180,7 +192,7 @@ impl<'a> Worker<'a> {
                             "rescued a name that stayed free; another worker may be unable to lock"
                         );
                     }
-                    let progress = Progress::new();
+                    let progress = Progress::new(&guard);
                     self.balance.record_lock(name);
                     self.tasks.insert(name, progress.clone());
                     let _ = locked.send(LockedName { guard, progress });

@@ -179,10 +179,13 @@ impl Balance {
         self.free_since.insert(name, now);
     }
 
-    /// Whether others have kept names of this member for too long. They have rescued those while it
-    /// was unable to lock, and give them back only when the members change, so it must join again.
-    pub(crate) fn is_starving(&self, now: Moment) -> bool {
-        self.is_below_quota() && now.since(self.starving_since) >= self.pace.patience()
+    /// Returns another member's name if this one has been below its quota for too long. Others have
+    /// then rescued its names, and give them back only when the members change.
+    pub(crate) fn starves_for(&self, now: Moment) -> Option<usize> {
+        if !self.is_below_quota() || now.since(self.starving_since) < self.pace.patience() {
+            return None;
+        }
+        (0..self.name_count).find(|name| !self.own.contains(name))
     }
 
     fn is_below_quota(&self) -> bool {
@@ -288,14 +291,14 @@ mod tests {
 
     #[test]
     fn a_member_starves_only_if_it_sees_that_others_hold_its_names() {
-        for (seen, starves) in [(Seen::Held, true), (Seen::Unknown, false)] {
+        for (seen, starves) in [(Seen::Held, Some(1)), (Seen::Unknown, None)] {
             let mut member = Member::new(4, 2, 1);
             for seconds in [9, 1] {
-                assert!(!member.balance.is_starving(member.now));
+                assert_eq!(member.balance.starves_for(member.now), None);
                 member.tick(seconds, Change::None);
                 member.search(seen);
             }
-            assert_eq!(member.balance.is_starving(member.now), starves);
+            assert_eq!(member.balance.starves_for(member.now), starves);
         }
     }
 }

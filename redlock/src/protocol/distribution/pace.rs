@@ -40,9 +40,4 @@ impl Pace {
     pub(super) fn patience(self) -> Duration {
         self.ttl
     }
-
-    /// The validity at which a task is told to stop: 2.5 s.
-    pub(crate) fn stop_margin(self) -> Duration {
-        self.ttl / 4
-    }
 }

@@ -1,14 +1,19 @@
 //! Which names move when workers come and go.
 
+use std::cell::RefCell;
+use std::convert::Infallible;
+use std::fmt::Debug;
+use std::pin::pin;
 use std::time::Duration;
 
+use futures_util::future::join;
 use rand::RngExt as _;
 use redlock::{Redlock, SimNetwork, SimNode};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout};
 use tracing::Level;
 
 use crate::support::crew::Crew;
-use crate::support::simulated::{LATENCY, three_nodes};
+use crate::support::simulated::{LATENCY, cut_off, linked_process, process, three_nodes};
 use crate::support::{SECOND, logs, millis, seed, seeded_rng};
 
 /// Longer than any rule needs to move a name.
@@ -119,14 +124,16 @@ async fn a_worker_that_dies_within_four_seconds_moves_nothing_however_often_it_d
 #[tokio::test(start_paused = true)]
 async fn the_share_of_a_member_that_cannot_lock_is_rescued_and_returned_when_it_can() {
     logs::keep();
-    for (topic, names, workers) in [("rescued", 12, 2), ("many", 1_024, 3)] {
+    for (topic, names, workers) in [("rescued", 12, 2), ("many", 200, 3)] {
         let mut crew = settled(&three_nodes(), topic, names, workers).await;
         let unable = crew.start();
         crew.set_unable_to_lock(unable, true);
         sleep(QUIET).await;
         let moves = crew.take_moves();
         assert!(moves.longest_gap <= 10 * SECOND, "{moves:?}");
-        assert!(moves.count >= names / (workers + 1), "{moves:?}");
+        assert_eq!(moves.count, names / (workers + 1));
+        sleep(QUIET).await;
+        assert_eq!(crew.take_moves().count, 0);
 
         crew.set_unable_to_lock(unable, false);
         assert!(crew.balanced().await <= QUIET);
@@ -145,7 +152,7 @@ async fn names_that_were_never_taken_are_rescued_within_ten_seconds() {
         let [unable, also_unable, _] = [(); 3].map(|()| crew.start());
         crew.set_unable_to_lock(unable, true);
         crew.set_unable_to_lock(also_unable, true);
-        let start = tokio::time::Instant::now();
+        let start = Instant::now();
         while crew.counts() != [0, 0, names] {
             assert!(start.elapsed() <= 10 * SECOND, "{:?}", crew.counts());
             sleep(millis(100)).await;
@@ -164,4 +171,54 @@ async fn a_node_that_dies_and_returns_empty_moves_nothing() {
         sleep(QUIET).await;
     }
     assert_eq!((crew.take_moves().count, crew.counts()), (0, vec![4, 4, 4]));
+}
+
+/// Returns a worker for one name, whose tasks add `number` to the `leaders`.
+fn candidate(
+    redlock: &Redlock,
+    number: u64,
+    leaders: &RefCell<Vec<u64>>,
+) -> impl Future<Output = impl Debug> {
+    redlock.distribute(["leader"]).run(async move |term| {
+        leaders.borrow_mut().push(number);
+        term.stopping().await;
+        Ok::<_, Infallible>(())
+    })
+}
+
+/// A worker is not polled while it waits for its turn here, but its manager goes on renewing.
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_was_blocked_stays_the_oldest_only_if_it_has_kept_its_lock() {
+    for (keeps_lock, expected) in [(true, vec![0]), (false, vec![0, 1])] {
+        let (nodes, leaders) = (three_nodes(), RefCell::default());
+        let (old, links) = linked_process(&nodes, seed());
+        let new = process(&nodes, seed().wrapping_add(1));
+        let mut old = pin!(candidate(&old, 0, &leaders));
+        let mut new = pin!(candidate(&new, 1, &leaders));
+        timeout(QUIET, &mut old).await.unwrap_err();
+        if !keeps_lock {
+            cut_off(&links);
+        }
+        sleep(QUIET).await;
+        timeout(QUIET, &mut new).await.unwrap_err();
+        links.iter().for_each(|link| link.set(SimNetwork::new()));
+        timeout(QUIET, join(old, new)).await.unwrap_err();
+        assert_eq!(leaders.take(), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_node_does_not_slow_the_search_for_many_names() {
+    let nodes = three_nodes();
+    let names = (0..500).map(|number| number.to_string());
+    let mut crew = Crew::new(names, move |number, wire| {
+        let nodes = nodes.iter().zip([1, 1, 300].map(millis));
+        let nodes = nodes.map(|(node, way)| node.over(SimNetwork::new().latency(way..=way), 0));
+        let builder = Redlock::builder().node_timeout(millis(700));
+        wire.connect(builder.simulation(number), nodes)
+    });
+    let [first, _] = [(); 2].map(|()| crew.start());
+    sleep(10 * SECOND).await;
+    crew.stop(first).await;
+    assert!(crew.balanced().await <= millis(1_500));
 }

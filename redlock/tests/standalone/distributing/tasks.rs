@@ -114,18 +114,45 @@ async fn a_task_that_returns_runs_again_with_a_larger_token_but_not_in_a_busy_lo
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_max_hold_of_the_builder_restarts_a_task_gracefully() {
-    let builder = Redlock::builder().node(SimNode::new("a"));
-    let redlock = builder.max_hold(20 * SECOND).build().unwrap();
-    let stops = Cell::new(0);
-    let worker = redlock.distribute(["a"]).until(sleep(50 * SECOND));
-    let worker = worker.run(async |name| {
-        until_stopping(name).await?;
-        stops.update(|stops| stops + u32::from(name.is_valid()));
+async fn the_max_hold_of_the_builder_restarts_a_task_gracefully_even_if_it_is_short() {
+    for (max_hold, work) in [(20 * SECOND, millis(17_500)), (2 * SECOND, millis(1_500))] {
+        let builder = Redlock::builder().node(SimNode::new("a"));
+        let redlock = builder.max_hold(max_hold).build().unwrap();
+        let runs = RefCell::new(Vec::new());
+        let worker = redlock.distribute(["a"]).until(sleep(3 * max_hold));
+        let worker = worker.run(async |name| {
+            let start = Instant::now();
+            name.stopping().await;
+            runs.borrow_mut().push((start.elapsed(), name.is_valid()));
+            Ok::<_, Infallible>(())
+        });
+        worker.await.unwrap().unwrap();
+        assert_eq!(runs.borrow()[..2], [(work, true); 2]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn tasks_that_always_have_work_take_turns() {
+    const NAMES: usize = 100;
+    let (redlock, _) = manager();
+    let steps = RefCell::new([0_u32; NAMES]);
+    let over = tokio::sync::Notify::new();
+    let worker = redlock.distribute((0..NAMES).map(|number| number.to_string()));
+    let worker = worker.until(over.notified()).run(async |name| {
+        while !name.is_stopping() {
+            // Like a channel with a backlog.
+            tokio::task::coop::consume_budget().await;
+            let mut steps = steps.borrow_mut();
+            steps[name.name().parse::<usize>().unwrap()] += 1;
+            if steps.contains(&2_000) {
+                over.notify_one();
+            }
+        }
         Ok::<_, Infallible>(())
     });
     worker.await.unwrap().unwrap();
-    assert_eq!(stops.get(), 3);
+    let steps = steps.into_inner();
+    assert!(steps.iter().all(|steps| *steps >= 1_000), "{steps:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -94,6 +94,14 @@ impl<Shutdown: Future> Distribution<Shutdown> {
         self
     }
 
+    /// Asks for tokens larger than `stored`, the largest one that the data of any name has seen. As
+    /// with [a single lock](crate::LockRequest::fence_floor), you only need this if your data store
+    /// rejects new tokens.
+    pub fn fence_floor(mut self, stored: impl Into<u64>) -> Self {
+        self.settings.fence_floor = stored.into();
+        self
+    }
+
     /// Stops the worker gracefully when `shutdown` resolves, whatever its output. Without this, the
     /// worker runs until a task fails.
     pub fn until<F: Future>(self, shutdown: F) -> Distribution<F> {
@@ -122,13 +130,16 @@ impl<Shutdown: Future> Distribution<Shutdown> {
     /// [`Assignment::is_stopping`] between steps.
     ///
     /// `task` must be an async closure, so write `async |name| { … }` rather than
-    /// `|name| async { … }`.
+    /// `|name| async { … }`. It is cloned for each run, so let it borrow what the tasks share, and
+    /// create mutable state inside it. If the type of its error is unclear, end it with
+    /// `anyhow::Ok(())` or `Ok::<_, MyError>(())`.
     ///
     /// # Errors
     ///
     /// The outer result fails if a name or an option is invalid, before anything is locked. It also
-    /// fails if the worker cannot join until you change a setting, such as a password. Outages are
-    /// logged and waited out. The inner result has the first error of a task.
+    /// fails, even after a while, if the nodes reject the worker for a lasting reason such as a
+    /// wrong password. Outages are logged and waited out. The inner result has the first error of
+    /// a task.
     ///
     /// # Cancel safety
     ///

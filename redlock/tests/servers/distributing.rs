@@ -7,7 +7,7 @@ use testkit::{RedisCluster, RedisServer, eventually};
 use tokio::sync::oneshot;
 
 use crate::support::NODE_TIMEOUT;
-use crate::support::recipes::partitions::consume;
+use crate::support::recipes::partitions::work;
 use crate::support::sentinels::{three_sentinels_of, url_of};
 use crate::support::topic::{Partitions, Topic};
 use crate::support::users::{rules_of_the_guide, user};
@@ -21,7 +21,7 @@ async fn share_partitions(urls: &str) {
         let partitions = Arc::clone(&partitions);
         let topic = Topic { partitions, worker };
         let (stop, stopped) = oneshot::channel::<()>();
-        let task = tokio::spawn(async move { consume(&redlock, &topic, stopped).await });
+        let task = tokio::spawn(async move { work(&redlock, &topic, stopped).await });
         async move || {
             drop(stop);
             task.await.unwrap().unwrap();

@@ -1,4 +1,5 @@
-//! A store of partitions, for the guide's consumer. It checks the fencing tokens.
+//! A store of partitions, for the guide's consumer. It checks the fencing tokens, and fails the
+//! first claim of each partition as if it had an outage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,6 +20,7 @@ pub(crate) struct Topic {
 
 #[derive(Debug, Default)]
 pub(crate) struct Partition {
+    is_up: bool,
     fence: u64,
     /// The worker that has claimed it, and has not yet saved its checkpoint.
     pub(crate) worker: Option<usize>,
@@ -43,10 +45,9 @@ impl Topic {
         tokio::task::yield_now().await;
         let (fence, mut partitions) = (fence.get(), self.partitions.lock());
         let partition = partitions.entry(name.to_owned()).or_default();
-        ensure!(
-            partition.fence < fence && partition.worker.is_none(),
-            "{partition:?}"
-        );
+        assert!(partition.fence < fence && partition.worker.is_none());
+        let was_down = !std::mem::replace(&mut partition.is_up, true);
+        ensure!(!was_down, "the store is down");
         (partition.fence, partition.worker) = (fence, Some(self.worker));
         Ok(Cursor {
             topic: self,
@@ -72,7 +73,7 @@ impl Cursor<'_> {
         tokio::time::sleep(millis(20)).await;
         let mut partitions = self.topic.partitions.lock();
         let partition = partitions.get_mut(self.name).unwrap();
-        ensure!(partition.fence == self.fence, "{partition:?}");
+        assert_eq!(partition.fence, self.fence);
         change(partition);
         Ok(())
     }

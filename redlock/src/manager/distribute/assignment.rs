@@ -56,6 +56,16 @@ impl Assignment {
             () = self.lease.expiring(self.stop_margin) => {}
         }
     }
+
+    /// Waits like [`stopping`](Self::stopping). The task then stays so, even if its lease recovers.
+    async fn stopping_for_good(&self) {
+        self.stopping().await;
+        if self.progress.phase() == Phase::Running {
+            let name = self.name();
+            tracing::warn!(name, "stopping a task, because its lease is running out");
+            self.progress.advance(Phase::Stopping);
+        }
+    }
 }
 
 /// Gives access to the lease on the name.
@@ -103,7 +113,7 @@ impl Progress {
         *self.phase.borrow()
     }
 
-    /// Whether the name is locked. Unlike the phase, this is right before the task is polled again.
+    /// Whether the name is still locked. The phase shows a loss only once the task has been polled.
     pub(super) fn is_locked(&self) -> bool {
         self.lease.lock().is_valid()
     }
@@ -144,7 +154,7 @@ pub(super) async fn serve<E>(
         let runs_again = result.is_ok()
             && tokio::select! {
                 biased;
-                () = assignment.stopping() => false,
+                () = assignment.stopping_for_good() => false,
                 () = pause => true,
             };
         let _ = guard.release().await;
@@ -156,6 +166,7 @@ pub(super) async fn serve<E>(
             *progress.lease.lock() = Lease::clone(&next);
             guard = next;
         } else {
+            tracing::info!(name = assignment.name(), "released a name");
             break result;
         }
     };
@@ -177,9 +188,7 @@ async fn run_with_grace<E>(
         }
     };
     let end_of_grace = async {
-        assignment.stopping().await;
-        // A task that was told to stop stays so, even if its lease recovers.
-        assignment.progress.advance(Phase::Stopping);
+        assignment.stopping_for_good().await;
         sleep(grace).await;
         tracing::warn!(name, ?grace, "cancelled a task that did not stop in time");
     };

@@ -94,8 +94,8 @@ impl<'a> Membership<'a> {
         let is_lasting = snapshot.is_lasting_failure();
         let inspection = Inspection::from_snapshot(snapshot, nodes);
         if !inspection.has_quorum() {
-            let failures = inspection.failures();
-            return Err(LockError::unavailable(&self.group, failures, is_lasting));
+            let (names, failures) = (self.settings.names.label(), inspection.failures());
+            return Err(LockError::unavailable(&names, failures, is_lasting));
         }
         let states = inspection.nodes.iter().map(|node| &node.state);
         let leases = states.flat_map(|state| state.reader_leases());

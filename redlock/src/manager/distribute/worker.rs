@@ -40,12 +40,12 @@ impl<'a> Worker<'a> {
     /// Checks the `settings`, without any request.
     pub(super) fn new(settings: &'a Settings) -> Result<Self, LockError> {
         let shared = &settings.redlock.shared;
+        settings.check()?;
         let keys = settings.names.validated_lock_keys(&shared.prefix)?;
         let names = settings.names.names().iter().zip(keys.iter());
         let mut names: Vec<_> = names
             .map(|(name, key)| (name.as_str(), Arc::from([key.clone()])))
             .collect();
-        settings.request(names[0].0).check_settings()?;
         shared.nodes.rng.with_generator(|rng| names.shuffle(rng));
         Ok(Self {
             settings,
@@ -113,6 +113,11 @@ impl<'a> Worker<'a> {
                 "gets no names until another one leaves, because at most {MAX_READERS} workers \
                  can share them"
             )),
+            Err(ref error @ LockError::Unavailable { ref nodes, .. })
+                if error.retry_after().is_some() =>
+            {
+                self.settings.redlock.shared.log_restart_guard_wait(nodes);
+            }
             Err(error) => self.warn(format_args!("is waiting to join the others: {error}")),
         }
         self.balance.restart_clocks(self.now());
@@ -186,9 +191,11 @@ impl<'a> Worker<'a> {
         while let Some((name, want, result)) = attempts.next().await {
             match result {
                 Ok(guard) => {
+                    let label = self.names[name].0;
+                    tracing::info!(name = label, token = %guard.fence(), "took a name");
                     if want == Want::Rescue {
                         tracing::warn!(
-                            name = self.names[name].0,
+                            name = label,
                             "rescued a name that stayed free; another worker may be unable to lock"
                         );
                     }

@@ -88,8 +88,7 @@ impl Balance {
         self.held.split_off(quota.keep.min(self.held.len()))
     }
 
-    /// Forgets for how long names were free or missing. Call this for a tick without a look at
-    /// them.
+    /// Forgets for how long names were free or missing, as after a tick without a look at them.
     pub(crate) fn restart_clocks(&mut self, now: Moment) {
         self.free_since.values_mut().for_each(|since| *since = now);
         self.starving_since = now;

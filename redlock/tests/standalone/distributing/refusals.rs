@@ -17,10 +17,13 @@ async fn invalid_names_and_options_are_refused_before_any_request() {
     let redlock = Redlock::builder().nodes([&node]).build().unwrap();
     let numbers = |count: u32| (0..count).map(|number| number.to_string());
     let cases: [(Distribution, _); 8] = [
-        (redlock.distribute(numbers(0)), "at least one name"),
+        (
+            redlock.distribute(numbers(0)),
+            "takes 1 to 1024 different names, not 0",
+        ),
         (
             redlock.distribute(numbers(1_025)),
-            "1025 names, at most 1024",
+            "different names, not 1025",
         ),
         (redlock.distribute(["a", ""]), "0 bytes long"),
         (redlock.distribute(["x".repeat(1_025)]), "1025 bytes long"),
@@ -58,11 +61,11 @@ async fn a_worker_beyond_the_limit_is_told_so_once_and_joins_when_another_leaves
     });
     let members: Vec<_> = (0..256).map(|_| crew.start()).collect();
     crew.balanced().await;
-    assert_eq!(logs::about("crowded"), []);
+    assert_eq!(logs::about("names=\"crowded"), []);
 
     crew.start();
     sleep(2 * SECOND).await;
-    let lines = logs::about("crowded");
+    let lines = logs::about("names=\"crowded");
     assert!(
         matches!(&lines[..], [(Level::WARN, line)] if line.contains("at most 256 workers")),
         "{lines:?}"
@@ -73,4 +76,35 @@ async fn a_worker_beyond_the_limit_is_told_so_once_and_joins_when_another_leaves
     }
     crew.balanced().await;
     assert_eq!(crew.counts(), [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_worker_logs_each_thing_that_it_waits_for_and_why_it_stops_a_task() {
+    logs::keep();
+    let node = SimNode::new("moody-node");
+    node.stop();
+    let redlock = Redlock::builder().nodes([&node]).build().unwrap();
+    let worker = redlock.distribute(["moody-name"]).run(async |name| {
+        name.stopping().await;
+        Ok::<_, Infallible>(())
+    });
+    let worker = tokio::spawn(worker);
+    sleep(SECOND).await;
+    node.start(false);
+    sleep(20 * SECOND).await;
+    node.stop();
+    sleep(9 * SECOND).await;
+    worker.abort();
+
+    let mut lines = logs::about("moody").into_iter();
+    for (level, text) in [
+        (Level::WARN, "is waiting to join"),
+        (Level::WARN, "waiting for the restart guard"),
+        (Level::INFO, "took a name"),
+        (Level::WARN, "its lease is running out"),
+        (Level::INFO, "released a name"),
+    ] {
+        let is_logged = lines.any(|line| line.0 == level && line.1.contains(text));
+        assert!(is_logged, "{text}: {:?}", logs::about("moody"));
+    }
 }

@@ -100,16 +100,18 @@ async fn in_an_outage_a_task_is_told_to_stop_then_cancelled_with_its_lease_and_l
 
 #[tokio::test(start_paused = true)]
 async fn a_task_that_returns_runs_again_with_a_larger_token_but_not_in_a_busy_loop() {
+    const FUTURE: u64 = 8_000_000_000_000_000;
     let (redlock, _) = manager();
     let tokens = RefCell::new(Vec::new());
-    let worker = redlock.distribute(["a"]).until(sleep(11 * SECOND));
-    let worker = worker.run(async |name| {
+    let worker = redlock.distribute(["a"]).fence_floor(FUTURE);
+    let worker = worker.until(sleep(11 * SECOND)).run(async |name| {
         tokens.borrow_mut().push(name.fence());
         Ok::<_, Infallible>(())
     });
     worker.await.unwrap().unwrap();
     let tokens = tokens.take();
     assert!((18..=21).contains(&tokens.len()), "{}", tokens.len());
+    assert!(tokens[0].get() > FUTURE);
     assert!(tokens.is_sorted_by(|earlier, later| earlier < later));
 }
 

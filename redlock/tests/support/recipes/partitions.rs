@@ -1,11 +1,11 @@
 //! The guide's consumer of partitions.
 
-use redlock::Redlock;
+use redlock::{Assignment, Redlock};
 
 use crate::support::topic::Topic;
 
 /// Every worker runs this.
-pub(crate) async fn consume(
+pub(crate) async fn work(
     redlock: &Redlock,
     topic: &Topic,
     shutdown: impl Future,
@@ -14,11 +14,18 @@ pub(crate) async fn consume(
         .distribute((0..12).map(|number| format!("orders:{number}")))
         .until(shutdown)
         .run(async |partition| {
-            let mut cursor = topic.claim(partition.name(), partition.fence()).await?;
-            while !partition.is_stopping() {
-                cursor.process_batch().await?;
+            if let Err(error) = consume(topic, partition).await {
+                eprintln!("{} starts again: {error}", partition.name());
             }
-            cursor.checkpoint().await // the partition is still ours
+            Ok(()) // an `Err` would stop the whole worker
         })
-        .await? // the lock's errors; those of a task are returned
+        .await?
+}
+
+async fn consume(topic: &Topic, partition: &Assignment) -> anyhow::Result<()> {
+    let mut cursor = topic.claim(partition.name(), partition.fence()).await?;
+    while !partition.is_stopping() {
+        cursor.process_batch().await?;
+    }
+    cursor.checkpoint().await // the partition is still ours
 }

@@ -175,7 +175,7 @@ fn the_same_simulation_seed_gives_an_identical_history() {
         .chain(RIVALS..RIVALS + 5)
         .chain(SICK..SICK + 2)
         .chain(TURNS..TURNS + 5)
-        .chain(WORKERS..WORKERS + 5)
+        .chain(WORKERS + 7..WORKERS + 12)
     {
         let (first, second) = (run(&Plan::new(seed)), run(&Plan::new(seed)));
         for (line, (one, other)) in first.history.iter().zip(&second.history).enumerate() {

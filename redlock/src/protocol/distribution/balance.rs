@@ -8,11 +8,12 @@ use super::pace::Pace;
 use crate::clock::Moment;
 use crate::failpoint::planted;
 
-/// The most names that a member reads in one tick, and at once.
+/// The most names that a member reads in each tick. It can save up the reads of one tick, so that a
+/// new search covers all names at once.
 const READS_PER_TICK: usize = 512;
 const READS_PER_BATCH: usize = 64;
 /// A member that has its quota reads one name in each tick, and another for this many of its own.
-const NAMES_PER_SAMPLE: usize = 32;
+const NAMES_PER_SAMPLE: usize = 64;
 
 /// What the nodes say about a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +64,7 @@ impl Balance {
             free_since: BTreeMap::new(),
             starving_since: now,
             cursor: 0,
-            reads_left: 0,
+            reads_left: READS_PER_TICK,
             steps_left: 0,
         }
     }
@@ -71,7 +72,8 @@ impl Balance {
     /// Starts a tick with this `quota`, and returns the names to give up: the newest ones.
     pub(crate) fn start_tick(&mut self, quota: Quota, change: Change, now: Moment) -> Vec<usize> {
         self.quota = quota;
-        (self.reads_left, self.steps_left) = (READS_PER_TICK, self.name_count);
+        self.reads_left = READS_PER_TICK + self.reads_left.min(READS_PER_TICK);
+        self.steps_left = self.name_count;
         if change != Change::None {
             self.held.append(&mut self.rescued);
         }
@@ -257,12 +259,14 @@ mod tests {
     }
 
     #[test]
-    fn a_member_reads_up_to_512_names_below_its_quota_and_a_sample_at_it() {
-        for (held, reads) in [(63, 512), (64, 3)] {
+    fn a_member_reads_all_names_once_and_then_512_below_its_quota_and_a_sample_at_it() {
+        for (held, reads) in [(63, [961, 575, 512]), (64, [2, 2, 2])] {
             let mut member = Member::new(1_024, 64, held);
             member.balance.cursor = held;
-            member.tick(0, Change::None);
-            assert_eq!(member.search(Seen::Held), reads);
+            for reads in reads {
+                member.tick(0, Change::None);
+                assert_eq!(member.search(Seen::Held), reads);
+            }
         }
     }
 

@@ -248,9 +248,10 @@ async fn a_holder_that_is_frozen_past_its_lease_stores_nothing_and_all_clients_g
 #[test]
 fn the_guide_shows_parts_of_this_program() {
     let guide = Document::read("redlock/docs/guide.md");
-    let shown = &guide.in_language("rust,ignore").next().unwrap().text;
+    let mut blocks = guide.in_language("rust,ignore").map(|block| &block.text);
+    let shown = blocks.find(|text| text.starts_with("async fn invoice("));
+    let shown = shown.expect("the guide shows the handler");
     let source = include_str!("../src/main.rs");
-    assert!(shown.starts_with("async fn invoice("), "{shown}");
     for part in shown.split("\n\n") {
         assert!(source.contains(part), "{part}");
     }

@@ -208,8 +208,8 @@ pub enum RunError {
     /// The lock was not acquired, so the work never started.
     #[error(transparent)]
     Lock(#[from] LockError),
-    /// The lease was lost, so the work was cancelled at an await. Whatever it had done or sent by
-    /// then is not undone.
+    /// The lease was lost, so the work was cancelled at an await. The work's earlier writes and
+    /// requests are not undone.
     #[error("the lease was lost during the work: {0}")]
     Lost(LossReason),
     /// The work ran to its end, but the lease had ended before, so another client may have held

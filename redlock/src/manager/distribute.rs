@@ -102,8 +102,8 @@ impl<Shutdown: Future> Distribution<Shutdown> {
         self
     }
 
-    /// Stops the worker gracefully when `shutdown` resolves, whatever its output. Without this, the
-    /// worker runs until a task fails.
+    /// Stops the worker gracefully when `shutdown` resolves. The worker ignores that future's
+    /// output. Without this option, it runs until a task fails.
     pub fn until<F: Future>(self, shutdown: F) -> Distribution<F> {
         Distribution {
             settings: self.settings,

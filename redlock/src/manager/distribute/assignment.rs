@@ -42,8 +42,8 @@ impl Assignment {
         self.progress.phase() != Phase::Running || self.lease.validity() <= self.stop_margin
     }
 
-    /// Waits until the task [should stop](Self::is_stopping). Use it in `select!` next to whatever
-    /// the task waits for, such as its next message.
+    /// Waits until the task [should stop](Self::is_stopping). Use it in a `select!` with the
+    /// task's other waits, such as the one for its next message.
     ///
     /// # Cancel safety
     ///
@@ -57,7 +57,8 @@ impl Assignment {
         }
     }
 
-    /// Waits like [`stopping`](Self::stopping). The task then stays so, even if its lease recovers.
+    /// Waits like [`stopping`](Self::stopping), and makes the stop final, so that a lease that
+    /// recovers does not undo it.
     async fn stopping_for_good(&self) {
         self.stopping().await;
         if self.progress.phase() == Phase::Running {

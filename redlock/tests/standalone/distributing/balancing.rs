@@ -186,7 +186,7 @@ fn candidate(
     })
 }
 
-/// A worker is not polled while it waits for its turn here, but its manager goes on renewing.
+/// The test blocks a worker by not polling it. Its manager goes on renewing meanwhile.
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_was_blocked_stays_the_oldest_only_if_it_has_kept_its_lock() {
     for (keeps_lock, expected) in [(true, vec![0]), (false, vec![0, 1])] {

@@ -202,6 +202,8 @@ async fn a_leader_that_was_blocked_stays_the_oldest_only_if_it_has_kept_its_lock
         sleep(QUIET).await;
         timeout(QUIET, &mut new).await.unwrap_err();
         links.iter().for_each(|link| link.set(SimNetwork::new()));
+        // Let the old leader reconnect first, so that it joins before its task sees the loss.
+        timeout(QUIET, &mut new).await.unwrap_err();
         timeout(QUIET, join(old, new)).await.unwrap_err();
         assert_eq!(leaders.take(), expected);
     }

@@ -34,11 +34,12 @@ use redlock::Redlock;
 use self::commit_loop::Queue;
 pub(crate) use self::job::{ForwardingConditions, JobError};
 pub use self::job::{Job, JobResult};
-use self::leases::LeaseQueuing;
 use self::transaction::{
     AfterLockTimeout, JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner,
 };
 pub(crate) use self::waits::{Wait, WaitTimeline, Waits};
+use crate::domain::unit_of_work::Answer;
+use crate::failpoint;
 use crate::metrics::RepositoryMetrics;
 use crate::store::{RowLockWait, Store};
 
@@ -72,23 +73,11 @@ impl Engine {
     /// that record's lease. A request over several records, a *basket*, takes none. If another
     /// instance holds the lease, or the lock nodes have no quorum, the change continues without it.
     /// Needs a Tokio runtime.
-    pub(crate) fn group_commit(store: Arc<Store>, redlock: Option<Redlock>) -> Self {
-        let locks = redlock.map(|redlock| (redlock, LeaseQueuing::BehindPrograms));
-        Self::with_commit_loop(store, locks)
-    }
-
-    /// Like `group_commit`, but jobs wait for every holder of a lease. Tests use this engine as
-    /// the other program that instances wait for, and to put the lock itself under faults.
-    #[cfg(feature = "internals")]
-    pub fn redlock(store: Arc<Store>, redlock: Redlock) -> Self {
-        Self::with_commit_loop(store, Some((redlock, LeaseQueuing::BehindAll)))
-    }
-
-    fn with_commit_loop(store: Arc<Store>, locks: Option<(Redlock, LeaseQueuing)>) -> Self {
+    pub fn group_commit(store: Arc<Store>, redlock: Option<Redlock>) -> Self {
         let runner = TransactionRunner::new(store, RepositoryMetrics::new("redlock"));
         let runner = Arc::new(runner);
         Self {
-            queue: Some(Queue::start(runner.clone(), locks)),
+            queue: Some(Queue::start(runner.clone(), redlock)),
             runner,
             queue_timeout: DEFAULT_QUEUE_TIMEOUT,
         }
@@ -109,6 +98,9 @@ impl Engine {
     pub(crate) async fn run_job(&self, job: Job) -> JobResult {
         job.request.check()?;
         match &self.queue {
+            Some(queue) if failpoint::planted("redlocked-answered-early") => {
+                Box::pin(self.respond_before_commit(queue.clone(), job)).await
+            }
             Some(queue) => queue.submit(job, self.queue_timeout).await,
             None => Box::pin(self.run_in_own_transaction(&job)).await,
         }
@@ -149,5 +141,23 @@ impl Engine {
         if let Some(queue) = &self.queue {
             queue.close().await;
         }
+    }
+
+    /// A planted bug: responds with the records as they are if the commit takes more than a moment.
+    /// The job keeps running.
+    async fn respond_before_commit(&self, queue: Queue, job: Job) -> JobResult {
+        let (request_id, keys) = (job.request.request_id.clone(), job.keys.clone());
+        let queue_timeout = self.queue_timeout;
+        let running = tokio::spawn(async move { queue.submit(job, queue_timeout).await });
+        if let Ok(Ok(result)) = tokio::time::timeout(Duration::from_millis(2), running).await {
+            return result;
+        }
+        let rows = self.store().read_many(&keys).await?;
+        Ok(Answer {
+            request_id,
+            records: rows.iter().map(|row| row.record).collect(),
+            replayed: false,
+            expired: Vec::new(),
+        })
     }
 }

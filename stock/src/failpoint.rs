@@ -15,9 +15,32 @@ pub(crate) const fn planted(_name: &str) -> bool {
     false
 }
 
-/// Marks a point at which a test may stop the process.
-pub(crate) fn reached(name: &str) {
-    planted(name);
+/// Marks a point at which a test may act, or pause the process. Returns whether a bug is planted
+/// there.
+pub(crate) fn reached(name: &str) -> bool {
+    #[cfg(all(feature = "failpoints", unix))]
+    pause_if_requested(name);
+    planted(name)
+}
+
+/// Pauses this process (SIGSTOP) if the folder `STOCK_PAUSES` has a file called `name`. Removes the
+/// file, so that each request causes one pause.
+#[cfg(all(feature = "failpoints", unix))]
+fn pause_if_requested(name: &str) {
+    use std::path::PathBuf;
+    use std::sync::LazyLock;
+
+    use nix::sys::signal::{SIGSTOP, raise};
+
+    static FOLDER: LazyLock<Option<PathBuf>> =
+        LazyLock::new(|| std::env::var_os("STOCK_PAUSES").map(PathBuf::from));
+    if let Some(folder) = &*FOLDER
+        && std::fs::remove_file(folder.join(name)).is_ok()
+    {
+        // Signal this thread. A signal for the process could reach another thread, while this one
+        // goes on for a moment.
+        raise(SIGSTOP).expect("SIGSTOP is a valid signal");
+    }
 }
 
 /// Plants the bugs that are named in `STOCK_BUGS`, separated by commas. Tests use this for

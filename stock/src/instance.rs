@@ -90,8 +90,14 @@ impl Instance {
             RepositoryKind::Redlock | RepositoryKind::Resident => Locking::Leases,
             RepositoryKind::RowLock => Locking::RowLocks,
         };
+        // With this failpoint, a test need not wait long for the rows of a paused instance.
+        let lease = if failpoint::planted("sessions-end-with-lock-ttl") {
+            config.lock_ttl
+        } else {
+            DEFAULT_LEASE_TTL
+        };
         let store_options = StoreOptions {
-            lease: DEFAULT_LEASE_TTL,
+            lease,
             locking,
             connections: config.connections,
         };

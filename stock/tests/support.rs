@@ -30,14 +30,14 @@ pub(crate) mod inventory;
 #[cfg(feature = "long-tests")]
 pub(crate) mod load;
 pub(crate) mod own_process;
+#[cfg(feature = "server-tests")]
+pub(crate) mod pausable;
 pub(crate) mod program;
 pub(crate) mod records;
 pub(crate) mod releases;
 #[cfg(feature = "server-tests")]
 pub(crate) mod resident;
 pub(crate) mod secrets;
-#[cfg(feature = "long-tests")]
-pub(crate) mod seller;
 pub(crate) mod service;
 #[cfg(feature = "server-tests")]
 pub(crate) mod settled;
@@ -45,5 +45,3 @@ pub(crate) mod settled;
 pub(crate) mod shop;
 #[cfg(feature = "server-tests")]
 pub(crate) mod traffic;
-#[cfg(feature = "server-tests")]
-pub(crate) mod worker;

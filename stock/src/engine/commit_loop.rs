@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 pub(super) use self::queue::Queue;
 use self::queue::QueuedJob;
 use super::error::RepositoryError;
-use super::leases::{Admission, KeyedLeaseResponse, LeaseKeeper, LeaseQueuing, LeaseResponse};
+use super::leases::{Admission, KeyedLeaseResponse, LeaseKeeper, LeaseResponse};
 use super::stuck_rows::{RowVersions, RowWaiter, StuckRows};
 use super::transaction::{
     AfterLockTimeout, JobOutcome, Leases, TAKEN_KEY_RETRY_DELAY, TransactionRunner,
@@ -93,11 +93,11 @@ struct CommitLoop {
 impl CommitLoop {
     fn new(
         runner: Arc<TransactionRunner>,
-        locks: Option<(Redlock, LeaseQueuing)>,
+        redlock: Option<Redlock>,
         arrivals: mpsc::UnboundedReceiver<QueuedJob>,
     ) -> Self {
         Self {
-            leases: LeaseKeeper::new(runner.store.clone(), locks, runner.meters.clone()),
+            leases: LeaseKeeper::new(runner.store.clone(), redlock, runner.meters.clone()),
             row_waiter: RowWaiter::new(runner.store.clone()),
             runner,
             arrivals,

@@ -11,7 +11,6 @@ use std::time::Instant;
 use redlock::{Guard, Redlock};
 use tokio::task::JoinSet;
 
-pub(crate) use self::held::LeaseQueuing;
 use self::request::LeaseRequester;
 pub(super) use self::request::LeaseResponse;
 pub(super) use self::table::Admission;
@@ -36,16 +35,12 @@ pub(super) struct LeaseKeeper {
 impl LeaseKeeper {
     pub(super) fn new(
         store: Arc<Store>,
-        locks: Option<(Redlock, LeaseQueuing)>,
+        redlock: Option<Redlock>,
         meters: RepositoryMetrics,
     ) -> Self {
-        let queuing = locks
-            .as_ref()
-            .map_or(LeaseQueuing::BehindAll, |(_, queuing)| *queuing);
-        let requester =
-            locks.map(|(redlock, queuing)| LeaseRequester::new(store, redlock, queuing));
+        let requester = redlock.map(|redlock| LeaseRequester::new(store, redlock));
         Self {
-            table: LeaseTable::new(meters, queuing),
+            table: LeaseTable::new(meters),
             requester: requester.map(Arc::new),
             requests: JoinSet::new(),
         }

@@ -7,5 +7,5 @@ mod lock_nodes;
 pub(crate) mod lost_commits;
 mod repeats;
 mod round_trips;
-pub(crate) mod stale_writers;
+mod stale_writers;
 pub(crate) mod stuck_rows;

@@ -17,7 +17,7 @@ use tempfile::TempDir;
 use testkit::SqlDatabase;
 
 #[cfg(feature = "server-tests")]
-pub(crate) use self::servers::locks;
+pub(crate) use self::servers::{locks, urls};
 
 /// The node timeout of the tests. It outlasts a thread or a server that stalls for two seconds.
 /// After a timeout, changes would go on without leases.
@@ -96,7 +96,10 @@ impl Backend {
     }
 
     pub(crate) fn redlocked(&self, redlock: &Redlock) -> Arc<dyn StockRepository> {
-        Arc::new(Engine::redlock(self.leased.clone(), redlock.clone()))
+        Arc::new(Engine::group_commit(
+            self.leased.clone(),
+            Some(redlock.clone()),
+        ))
     }
 }
 

@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use nix::sys::signal::{Signal, raise};
-
 /// The lease is granted, and the row has not been read.
 pub(crate) const BEFORE_CLAIM: &str = "redlocked-before-claim";
 
@@ -38,11 +36,4 @@ pub(crate) fn once_at(moment: &str, act: impl Fn() + Send + Sync + 'static) -> A
     };
     fail::cfg_callback(moment, act).unwrap();
     come
-}
-
-/// Pauses or kills this process when it first reaches a point. Returns whether that has happened.
-pub(crate) fn signal_once_at(moment: &str, signal: Signal) -> Arc<AtomicBool> {
-    // Signals this thread. A signal for the process could reach another thread, while this one goes
-    // on for a moment.
-    once_at(moment, move || raise(signal).unwrap())
 }

@@ -23,7 +23,6 @@ async fn rows_locked_by_another_writer_delay_other_records_only_briefly_on_mysql
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lock_holder_paused_at_any_step_loses_or_doubles_no_change_on_mysql9() {
     let backend = Backend::mysql9().await;
-    for moment in [BEFORE_CLAIM, NEXT_BATCH, WRITTEN, BEFORE_COMMIT] {
-        a_stopped_holder_harms_nothing(&backend, moment).await;
-    }
+    let moments = [BEFORE_CLAIM, NEXT_BATCH, WRITTEN, BEFORE_COMMIT];
+    a_stopped_holder_harms_nothing(&backend, &moments).await;
 }

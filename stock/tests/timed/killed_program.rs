@@ -8,9 +8,8 @@ use serde_json::json;
 use stock::{Inventory, RequestId};
 use testkit::{Child, eventually};
 
-use crate::support::backends::{lock_builder, locks};
+use crate::support::backends::{lock_builder, locks, urls};
 use crate::support::shop::Shop;
-use crate::support::worker::urls;
 
 const SALE_GOES_ON: Duration = Duration::from_secs(3);
 

@@ -1,7 +1,7 @@
 //! The bugs that can be planted in child processes.
 
 /// Failpoints of `redlock` and `stock`, and a bug of a client that uses another lock library.
-pub const BUGS: [&str; 33] = [
+pub const BUGS: [&str; 34] = [
     "any-cluster-trusted",
     "changes-gaps-forgotten",
     "foreign-writes-blindly",
@@ -22,6 +22,7 @@ pub const BUGS: [&str; 33] = [
     "redlocked-fence-ignored",
     "redlocked-log-shortened",
     "redlocked-lost-commit-answered",
+    "redlocked-skip-locks-no-rows",
     "redlocked-stalls",
     "replicas-not-checked",
     "resident-never-stands-in",

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use testkit::{PATIENCE, StockServer};
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -96,6 +96,14 @@ impl Child {
     /// The process, for lines to it and for signals.
     pub(crate) fn process(&self) -> &testkit::Child {
         self.program.process()
+    }
+
+    /// The service, for pauses at its failpoints.
+    pub(crate) fn service(&self) -> anyhow::Result<&StockServer> {
+        match &*self.program {
+            Program::Service(server) => Ok(server),
+            Program::Ours(_) => bail!("the process is not `stock serve`"),
+        }
     }
 
     /// Tells the child to end, and waits for its last lines.

@@ -88,7 +88,7 @@ pub async fn serve() -> anyhow::Result<()> {
 }
 
 /// Plants bugs in this process. Their names are separated by commas.
-pub(crate) fn plant(bugs: Option<&str>) -> anyhow::Result<()> {
+fn plant(bugs: Option<&str>) -> anyhow::Result<()> {
     let mut planted = bugs
         .unwrap_or_default()
         .split(',')

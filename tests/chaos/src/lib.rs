@@ -6,24 +6,25 @@
 //! decides. At the end the invariants are checked, and a report says what happened, what failed,
 //! and how to run it again.
 //!
-//! The code under test runs in child processes only ([`client`], [`instance`]), so that it can be
-//! paused, killed, or given a planted bug. This process records events and checks them with its own
-//! code.
+//! The code under test runs in child processes only ([`client`] and `stock serve`), so that it can
+//! be paused, killed, or given a planted bug. This process records events and checks them with its
+//! own code.
 //!
-//! Reading order: `clock`, `child`, `client` and `instance` (the processes), `bug` (planted bugs),
-//! `record` (events), `faults` and `plan`, `invariants`, `scenario` (all of it together), `report`.
+//! Reading order: `clock`, `child` and `client` (the processes), `bug` (planted bugs), `requests`
+//! (what buyers send), `record` (events), `faults` and `plan`, `invariants`, `scenario` (all of it
+//! together), `report`.
 
 mod bug;
 mod child;
 pub mod client;
 mod clock;
 mod faults;
-pub mod instance;
 mod invariants;
 mod ledger;
 mod plan;
 mod record;
 mod report;
+mod requests;
 mod scenario;
 
 pub use bug::BUGS;

@@ -1,9 +1,11 @@
 //! A running `stock serve`.
 
 use std::ffi::OsStr;
+use std::fs;
 use std::io;
 use std::net::SocketAddr;
 use std::ops::Deref;
+use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
@@ -11,6 +13,7 @@ use rustix::process::Signal;
 
 use crate::child::Child;
 use crate::error::StartError;
+use crate::folder::Folder;
 
 /// How long the service may take to listen, or to shut down.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -21,6 +24,8 @@ pub struct StockServer {
     child: Child,
     addr: SocketAddr,
     url: String,
+    /// The folder in which the service looks for requests to pause.
+    pauses: Option<Folder>,
 }
 
 impl StockServer {
@@ -50,7 +55,55 @@ impl StockServer {
         let first_line = child.line_after("", TIMEOUT).await.map_err(failed())?;
         let listening = parse(&first_line).ok_or_else(|| io::Error::other(first_line));
         let (url, addr) = listening.map_err(failed())?;
-        Ok(Self { child, addr, url })
+        Ok(Self {
+            child,
+            addr,
+            url,
+            pauses: None,
+        })
+    }
+
+    /// Like [`start`](Self::start), for a service that can [pause itself](Self::pause_at). The
+    /// program needs the feature `failpoints`.
+    ///
+    /// # Errors
+    ///
+    /// If the service cannot be started, ends, or does not listen within a minute.
+    pub async fn start_pausable(command: &mut Command) -> Result<Self, StartError> {
+        let pauses = Folder::create()?;
+        let mut server = Self::start(command.env("STOCK_PAUSES", pauses.path())).await?;
+        server.pauses = Some(pauses);
+        Ok(server)
+    }
+
+    /// Makes the service pause itself (SIGSTOP) once, when it next reaches this failpoint.
+    ///
+    /// # Errors
+    ///
+    /// If the service was not started with [`start_pausable`](Self::start_pausable).
+    pub fn pause_at(&self, failpoint: &str) -> io::Result<()> {
+        fs::write(self.pause_request(failpoint)?, "")
+    }
+
+    /// Undoes [`pause_at`](Self::pause_at), whether or not the service has reached the failpoint.
+    ///
+    /// # Errors
+    ///
+    /// If no such pause was requested, or the service has ended.
+    pub async fn end_pause_at(&self, failpoint: &str) -> io::Result<()> {
+        match fs::remove_file(self.pause_request(failpoint)?) {
+            // The service has taken the request, but may not have stopped yet.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                self.paused(TIMEOUT).await?;
+                self.resume()
+            }
+            withdrawn => withdrawn,
+        }
+    }
+
+    fn pause_request(&self, failpoint: &str) -> io::Result<PathBuf> {
+        let folder = self.pauses.as_ref().ok_or(io::ErrorKind::Unsupported)?;
+        Ok(folder.path().join(failpoint))
     }
 
     /// The address on which the service listens.

@@ -8,14 +8,10 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::CommitLoop;
-use crate::domain::request::RequestId;
-use crate::domain::unit_of_work::Answer;
 use crate::engine::error::RepositoryError;
 use crate::engine::job::{Job, JobResult};
-use crate::engine::leases::LeaseQueuing;
 use crate::engine::transaction::TransactionRunner;
 use crate::engine::waits::Wait;
-use crate::failpoint;
 use crate::store::StoreError;
 
 /// How long a job stays queued after its deadline. Its lease request may fail meanwhile, which
@@ -36,11 +32,11 @@ impl Queue {
     /// Starts a commit loop.
     pub(in crate::engine) fn start(
         runner: Arc<TransactionRunner>,
-        locks: Option<(Redlock, LeaseQueuing)>,
+        redlock: Option<Redlock>,
     ) -> Self {
         let (jobs, arrivals) = mpsc::unbounded_channel();
         let closing = CancellationToken::new();
-        tokio::spawn(CommitLoop::new(runner, locks, arrivals).run(closing.clone()));
+        tokio::spawn(CommitLoop::new(runner, redlock, arrivals).run(closing.clone()));
         Self { jobs, closing }
     }
 
@@ -52,9 +48,6 @@ impl Queue {
         self.jobs
             .send(queued)
             .map_err(|_| RepositoryError::Overloaded)?;
-        if failpoint::planted("redlocked-answered-early") {
-            return respond_before_commit(request_id, result).await;
-        }
         result.await.unwrap_or_else(|_| {
             // The channel closed without a result, which happens only if the transaction has
             // panicked. The panic may have come after the commit, so report the outcome as unknown.
@@ -131,22 +124,5 @@ impl QueuedJob {
             DEADLINE_GRACE_PERIOD
         };
         now >= self.deadline + grace_period
-    }
-}
-
-/// A planted bug: responds before the commit if that takes more than a moment. The job keeps
-/// running.
-async fn respond_before_commit(
-    request_id: RequestId,
-    result: oneshot::Receiver<JobResult>,
-) -> JobResult {
-    match tokio::time::timeout(Duration::from_millis(2), tokio::spawn(result)).await {
-        Ok(Ok(Ok(result))) => result,
-        _ => Ok(Answer {
-            request_id,
-            records: Vec::new(),
-            replayed: false,
-            expired: Vec::new(),
-        }),
     }
 }

@@ -27,10 +27,7 @@ async fn commit_loop() -> (CommitLoop, TempDir) {
         RepositoryMetrics::new("test"),
     ));
     let (_, arrivals) = mpsc::unbounded_channel();
-    (
-        CommitLoop::new(runner, Some((redlock, LeaseQueuing::BehindAll)), arrivals),
-        folder,
-    )
+    (CommitLoop::new(runner, Some(redlock), arrivals), folder)
 }
 
 fn key(variant: u64) -> StockKey {

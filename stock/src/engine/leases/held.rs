@@ -12,10 +12,12 @@ struct LeaseTimeLimits {
     idle_timeout: Duration,
 }
 
-/// The terms while no other process waits for the record.
+/// The terms while no other program waits for the record. Instances do not wait for each other, so
+/// turns can be long. That helps, because a job that arrives as a turn ends misses a transaction,
+/// and delays the other jobs that were forwarded in the same message.
 const UNCONTENDED_TIME_LIMITS: LeaseTimeLimits = LeaseTimeLimits {
-    turn_length: Duration::from_millis(250),
-    idle_timeout: Duration::from_millis(200),
+    turn_length: Duration::from_secs(1),
+    idle_timeout: Duration::from_millis(800),
 };
 
 /// The terms while other processes wait for the record.
@@ -28,25 +30,6 @@ const CONTENDED_TIME_LIMITS: LeaseTimeLimits = LeaseTimeLimits {
     idle_timeout: Duration::from_millis(2),
 };
 
-/// The terms for an instance while no other program is waiting. Instances do not
-/// wait for each other, so turns can be longer. That helps, because a job that arrives as a turn
-/// ends misses a transaction, and delays the other jobs that were forwarded in the same message.
-const INSTANCE_TIME_LIMITS: LeaseTimeLimits = LeaseTimeLimits {
-    turn_length: Duration::from_secs(1),
-    idle_timeout: Duration::from_millis(800),
-};
-
-/// Which holders of a record's lease a process waits for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LeaseQueuing {
-    /// Waits for every holder, even for the rest of a dead one's lease.
-    BehindAll,
-    /// An instance, whether it belongs to the service or to a program with `Inventory`, waits only
-    /// for holders that are not instances. If another instance holds the lease, the job runs
-    /// without it and relies on row locks.
-    BehindPrograms,
-}
-
 /// A lease that this process has.
 #[derive(Debug)]
 pub(super) struct HeldLease {
@@ -58,16 +41,11 @@ pub(super) struct HeldLease {
 }
 
 impl HeldLease {
-    pub(super) fn new(
-        guard: Guard,
-        is_contended: bool,
-        queuing: LeaseQueuing,
-        now: Instant,
-    ) -> Self {
-        let terms = match queuing {
-            _ if is_contended => CONTENDED_TIME_LIMITS,
-            LeaseQueuing::BehindAll => UNCONTENDED_TIME_LIMITS,
-            LeaseQueuing::BehindPrograms => INSTANCE_TIME_LIMITS,
+    pub(super) fn new(guard: Guard, is_contended: bool, now: Instant) -> Self {
+        let terms = if is_contended {
+            CONTENDED_TIME_LIMITS
+        } else {
+            UNCONTENDED_TIME_LIMITS
         };
         Self {
             guard,

@@ -1,4 +1,8 @@
 //! Asks the lock nodes for the lease of a record.
+//!
+//! An instance, whether it belongs to the service or to a program with `Inventory`, waits only for
+//! holders that are not instances. If another instance holds the lease, the job runs without it and
+//! relies on row locks.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -6,7 +10,6 @@ use std::time::{Duration, Instant};
 use quick_cache::sync::Cache;
 use redlock::{Guard, LockError, Redlock};
 
-use super::held::LeaseQueuing;
 use super::table::WantedLease;
 use crate::domain::operation::StockKey;
 use crate::engine::error::RepositoryError;
@@ -51,18 +54,16 @@ pub(in crate::engine) enum LeaseResponse {
 pub(super) struct LeaseRequester {
     store: Arc<Store>,
     redlock: Redlock,
-    queuing: LeaseQueuing,
     /// The records that are known to exist. Records are never deleted, so an entry never becomes
     /// stale.
     existing: Cache<StockKey, ()>,
 }
 
 impl LeaseRequester {
-    pub(super) fn new(store: Arc<Store>, redlock: Redlock, queuing: LeaseQueuing) -> Self {
+    pub(super) fn new(store: Arc<Store>, redlock: Redlock) -> Self {
         Self {
             store,
             redlock,
-            queuing,
             existing: Cache::new(MAX_CACHED_EXISTING_RECORDS),
         }
     }
@@ -80,9 +81,6 @@ impl LeaseRequester {
             // Wait for the release of the previous lease. Its response tells the lock manager which
             // other processes wait, so that the manager lets them go first.
             let _ = previous.release().await;
-        }
-        if self.queuing == LeaseQueuing::BehindAll {
-            return self.wait_for_lease(&wanted).await;
         }
         if is_first && let Some(response) = self.try_acquire_without_waiting(&wanted).await {
             return response;
@@ -137,10 +135,8 @@ impl LeaseRequester {
     /// last attempt.
     async fn lock(&self, wanted: &WantedLease, max_wait: Duration) -> Result<Guard, LockError> {
         let wait = wanted.deadline.saturating_duration_since(Instant::now());
-        let mut request = self.redlock.lock(wanted.key.lock_key());
-        if self.queuing == LeaseQueuing::BehindPrograms {
-            request = request.owner(format!("{INSTANCE_OWNER_PREFIX}{}", std::process::id()));
-        }
+        let owner = format!("{INSTANCE_OWNER_PREFIX}{}", std::process::id());
+        let request = self.redlock.lock(wanted.key.lock_key()).owner(owner);
         let request = request.wait(wait.min(max_wait));
         let locked = request.fence_floor(wanted.fence_floor).await;
         locked.map_err(|error| match error {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use redlock::{Guard, Lease};
 
-use super::held::{HeldLease, LeaseQueuing};
+use super::held::HeldLease;
 use crate::domain::operation::StockKey;
 use crate::failpoint;
 use crate::metrics::RepositoryMetrics;
@@ -23,7 +23,6 @@ const QUORUM_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub(in crate::engine) struct LeaseTable {
     meters: RepositoryMetrics,
-    queuing: LeaseQueuing,
     records: HashMap<StockKey, LeaseState>,
     /// Leases that have to be requested now.
     wanted: Vec<WantedLease>,
@@ -63,10 +62,9 @@ pub(in crate::engine) enum Admission {
 }
 
 impl LeaseTable {
-    pub(super) fn new(meters: RepositoryMetrics, queuing: LeaseQueuing) -> Self {
+    pub(super) fn new(meters: RepositoryMetrics) -> Self {
         Self {
             meters,
-            queuing,
             records: HashMap::new(),
             wanted: Vec::new(),
             no_quorum_until: None,
@@ -189,7 +187,7 @@ impl LeaseTable {
         is_contended: bool,
         now: Instant,
     ) {
-        let held = HeldLease::new(guard, is_contended, self.queuing, now);
+        let held = HeldLease::new(guard, is_contended, now);
         self.records.insert(key, LeaseState::Held(held));
     }
 

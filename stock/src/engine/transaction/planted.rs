@@ -23,7 +23,7 @@ pub(super) async fn lock(
     batch: &mut Batch<'_, '_>,
     transaction: &mut Transaction,
 ) -> Result<LockedData, StoreError> {
-    let locked = if compares_at_write_time_only() {
+    let locked = if compares_at_write_time_only(batch) {
         read_without_locks(batch, transaction).await?
     } else {
         steps::lock(batch, transaction).await?
@@ -40,7 +40,7 @@ pub(super) async fn save(
     if changeset.entries.len() > 1 && planted("redlocked-log-shortened") {
         changeset.entries.pop();
     }
-    if compares_at_write_time_only() {
+    if compares_at_write_time_only(batch) {
         overwrite_newer_versions(transaction, &mut changeset).await?;
     }
     let entries = steps::save(batch, transaction, changeset).await?;
@@ -55,7 +55,7 @@ pub(super) async fn save(
 }
 
 pub(super) fn check_leases(batch: &mut Batch<'_, '_>) -> Result<(), StoreError> {
-    if compares_at_write_time_only() {
+    if compares_at_write_time_only(batch) {
         return Ok(());
     }
     steps::check_leases(batch)
@@ -83,8 +83,16 @@ fn reach_failpoint(batch: &Batch<'_, '_>, moment: &str) {
 
 /// Whether to plant this bug: the process locks no row and compares no version, and compares
 /// fencing tokens only when it writes.
-fn compares_at_write_time_only() -> bool {
-    planted("redlocked-fence-at-write-only") || planted("redlocked-fence-ignored")
+fn compares_at_write_time_only(batch: &Batch<'_, '_>) -> bool {
+    planted("redlocked-fence-at-write-only")
+        || planted("redlocked-fence-ignored")
+        || (planted("redlocked-skip-locks-no-rows") && has_skipped_a_lease(batch))
+}
+
+/// Whether a change of a single record runs without that record's lease.
+fn has_skipped_a_lease(batch: &Batch<'_, '_>) -> bool {
+    let mut jobs = batch.jobs();
+    jobs.any(|job| job.keys.len() == 1 && job.lease.is_none())
 }
 
 async fn read_without_locks(

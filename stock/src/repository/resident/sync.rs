@@ -27,7 +27,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::request::{Request, RequestId, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::error_chain::chain;
-use crate::failpoint::planted;
+use crate::failpoint::{planted, reached};
 use crate::metrics::RepositoryMetrics;
 use crate::repository::error::RepositoryError;
 use crate::repository::{Engine, StockRepository as _};
@@ -316,7 +316,7 @@ impl WriteBackTask {
                 Err(error) => failure = Some(error),
             }
         }
-        if planted("resident-before-removal") {
+        if reached("resident-before-removal") {
             return Err(ConflictCause::RowChanged.into());
         }
         if !settled.is_empty() {

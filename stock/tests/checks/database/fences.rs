@@ -6,6 +6,7 @@ use macro_rules_attribute::apply;
 use stock::domain::operation::{Operation, StockKey};
 use stock::domain::request::{Change, RequestId};
 use stock::internals::domain::{Changed, Changeset, RowWrite};
+use testkit::PATIENCE;
 
 use super::on_every_database;
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
@@ -103,23 +104,14 @@ async fn new_fencing_tokens_exceed_a_stored_token_from_years_ahead(backend: &Bac
         .unwrap();
     assert!(first.fence > YEARS_AHEAD, "{first:?}");
     // Another lock client gets a larger token from the nodes.
-    let other = backend.redlocked(&locks_on(&nodes));
-    let second = other
-        .change(Change::new(key, Operation::Lock, records::quantity(1)))
-        .await
-        .unwrap();
-    let second = backend
-        .store
-        .read(key)
-        .await
-        .unwrap()
-        .filter(|row| row.record == second)
-        .unwrap();
-    assert!(second.fence > first.fence, "{second:?} after {first:?}");
+    let other = locks_on(&nodes).lock(key.lock_key()).wait(PATIENCE).await;
+    let second = other.unwrap().fence().get();
+    assert!(second > first.fence, "{second} after {first:?}");
     assert_growing(&tokens(backend, key).await);
 }
 
-/// Two separate lock clients, as in two processes.
+/// Two separate lock clients, as in two processes. A change that skips the other instance's lease
+/// has no token.
 #[apply(on_every_database)]
 async fn fencing_tokens_of_two_lock_clients_never_decrease_in_a_records_log(backend: &Backend) {
     let nodes = sim_nodes();
@@ -144,15 +136,23 @@ async fn fencing_tokens_of_two_lock_clients_never_decrease_in_a_records_log(back
     for buyer in buyers {
         buyer.await.unwrap();
     }
-    let tokens = tokens(backend, key).await;
-    assert_eq!(tokens.len(), 40);
-    let leases: std::collections::BTreeSet<_> = tokens.iter().collect();
-    assert!(leases.len() > 1, "both have written: {tokens:?}");
+    for repository in &both {
+        // Wait until no instance holds the lease, so that each of them writes under one.
+        let free = locks_on(&nodes).lock(key.lock_key()).wait(PATIENCE).await;
+        free.unwrap().release().await.unwrap();
+        repository.change(records::lock(key, 1)).await.unwrap();
+    }
+    let mut tokens = tokens(backend, key).await;
+    assert_eq!(tokens.len(), 42);
+    assert_growing(&tokens[40..]);
+    assert_ne!(tokens[40], tokens[41], "both have written: {tokens:?}");
+    let last = tokens[41];
+    tokens.retain(Option::is_some);
     assert_growing(&tokens);
     let record = backend.store.read(key).await.unwrap().unwrap();
     assert_eq!(
         i64::try_from(record.fence).ok(),
-        tokens[39],
+        last,
         "the row keeps the last one"
     );
 }

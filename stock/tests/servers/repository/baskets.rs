@@ -59,7 +59,8 @@ pub(crate) async fn instances_sell_out(backend: &Backend, beside_row_lock: bool)
     let mut instances: Vec<Arc<dyn StockRepository>> = Vec::new();
     for _ in 0..2 {
         instances.push(Arc::new(
-            Engine::redlock(leased(&backend.url).await, locks_on(&nodes)).with_queue_timeout(WAIT),
+            Engine::group_commit(leased(&backend.url).await, Some(locks_on(&nodes)))
+                .with_queue_timeout(WAIT),
         ));
     }
     if beside_row_lock {

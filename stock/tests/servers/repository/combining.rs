@@ -21,7 +21,7 @@ async fn concurrent_requests_are_combined_into_few_transactions() {
     own_process!();
     stock::internals::metrics::install();
     let backend = Backend::mariadb().await;
-    let repository = Engine::redlock(backend.leased.clone(), sim_locks());
+    let repository = Engine::group_commit(backend.leased.clone(), Some(sim_locks()));
     let key = records::make(&repository, 1_000_000).await;
     let mut clients = tokio::task::JoinSet::new();
     for _ in 0..CLIENTS {
@@ -73,7 +73,7 @@ pub(crate) async fn instances_of_both_kinds_come_and_go(backend: &Backend) {
                 } else {
                     leased(&url).await
                 };
-                let redlocked = Engine::redlock(store.clone(), locks_on(&nodes));
+                let redlocked = Engine::group_commit(store.clone(), Some(locks_on(&nodes)));
                 let repository: Arc<dyn StockRepository> = if is_row_lock {
                     Arc::new(Engine::row_lock(store.clone()))
                 } else {
@@ -205,7 +205,7 @@ async fn a_request_is_not_starved_by_transactions_that_lock_its_row_and_roll_bac
     own_process!();
     stock::internals::metrics::install();
     let backend = Backend::mariadb().await;
-    let repository = Engine::redlock(backend.leased.clone(), sim_locks())
+    let repository = Engine::group_commit(backend.leased.clone(), Some(sim_locks()))
         .with_queue_timeout(Duration::from_secs(10));
     let key = records::make(&repository, 10).await;
     let mut slow = backend.store.begin().await.unwrap();

@@ -103,7 +103,7 @@ async fn row_lock_responses_match_the_database_despite_connection_resets() {
 #[tokio::test(flavor = "multi_thread")]
 async fn redlock_responses_match_the_database_despite_connection_resets() {
     answers_hold(Locking::Leases, |store| {
-        Arc::new(Engine::redlock(store, sim_locks()))
+        Arc::new(Engine::group_commit(store, Some(sim_locks())))
     })
     .await;
 }

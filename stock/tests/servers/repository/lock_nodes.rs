@@ -18,7 +18,7 @@ use crate::support::records;
 async fn changes_continue_without_a_quorum_and_take_leases_again_when_it_returns() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
     let nodes = nodes.unwrap();
-    let repository = Engine::redlock(backend.leased.clone(), locks(&nodes));
+    let repository = Engine::group_commit(backend.leased.clone(), Some(locks(&nodes)));
     let key = records::make(&repository, 1_000_000).await;
     let has_lease = async || {
         let request = Request::one(records::lock(key, 1));
@@ -50,7 +50,8 @@ async fn a_change_whose_lease_expired_before_commit_is_logged_without_a_fencing_
         .restart_guard(RestartGuard::Off)
         .build()
         .unwrap();
-    let repository = Engine::redlock(backend.leased.clone(), short).with_queue_timeout(PATIENCE);
+    let repository =
+        Engine::group_commit(backend.leased.clone(), Some(short)).with_queue_timeout(PATIENCE);
     let key = records::make(&repository, 10).await;
     let lock = Change::new(key, Operation::Lock, records::quantity(1));
     let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();

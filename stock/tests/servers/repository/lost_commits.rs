@@ -37,7 +37,7 @@ impl Apart {
             ROW_LOCK => Arc::new(Engine::row_lock(
                 store::open(&url.parse().unwrap()).await.unwrap(),
             )),
-            _ => Arc::new(Engine::redlock(leased(&url).await, sim_locks())),
+            _ => Arc::new(Engine::group_commit(leased(&url).await, Some(sim_locks()))),
         };
         Self {
             backend,

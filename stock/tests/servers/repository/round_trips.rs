@@ -17,7 +17,7 @@ async fn an_order_and_a_payment_with_lines_take_three_round_trips_each() {
     let backend = Backend::mariadb().await;
     let keys = make_many(backend.row_lock().as_ref(), 2, 10).await;
     let meter = TrafficMeter::start(&backend).await;
-    let repository = Engine::redlock(leased(&meter.url).await, sim_locks());
+    let repository = Engine::group_commit(leased(&meter.url).await, Some(sim_locks()));
     let statements_of = async |order: OrderRequest| {
         let (answer, traffic) = meter.during(repository.apply_order(order)).await;
         answer.unwrap();

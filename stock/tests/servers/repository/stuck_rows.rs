@@ -85,7 +85,7 @@ async fn attempts_on_a_stuck_row_of_a_distant_database_leave_time_for_other_requ
     let backend = Backend::mariadb().await;
     let (proxy, url) = backend.proxy().await;
     let store = leased(&url).await;
-    let repository = Engine::redlock(store, sim_locks()).with_queue_timeout(PATIENCE);
+    let repository = Engine::group_commit(store, Some(sim_locks())).with_queue_timeout(PATIENCE);
     let keys = make(&repository, 3).await;
     proxy.set(Mode::Delay(Duration::from_millis(10)));
     let mut holder = backend.store.begin().await.unwrap();
@@ -117,7 +117,8 @@ async fn a_stuck_row_does_not_occupy_the_only_write_connection() {
         },
     )
     .await;
-    let repository = Engine::redlock(store, sim_locks()).with_queue_timeout(2 * PATIENCE);
+    let repository =
+        Engine::group_commit(store, Some(sim_locks())).with_queue_timeout(2 * PATIENCE);
     let keys = make(&repository, 2).await;
     let mut holder = backend.store.begin().await.unwrap();
     holder.lock_rows(&keys[..1]).await.unwrap();

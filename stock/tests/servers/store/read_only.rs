@@ -41,7 +41,7 @@ async fn changes_fail_with_store_read_only_once_the_database_turns_read_only() {
     }
     let url = backend.url.replace("root@", "clerk:hush@");
     let row_lock = Engine::row_lock(store::open(&url.parse().unwrap()).await.unwrap());
-    let redlocked = Engine::redlock(leased(&url).await, sim_locks());
+    let redlocked = Engine::group_commit(leased(&url).await, Some(sim_locks()));
     let repositories: [&dyn StockRepository; 2] = [&row_lock, &redlocked];
     let key = records::make(&row_lock, 10).await;
     for repository in repositories {

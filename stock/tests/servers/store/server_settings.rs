@@ -17,7 +17,7 @@ pub(crate) async fn both(url: &str) -> [Arc<dyn StockRepository>; 2] {
     let store = store::open(&url.parse().unwrap()).await.unwrap();
     [
         Arc::new(Engine::row_lock(store)),
-        Arc::new(Engine::redlock(leased(url).await, sim_locks())),
+        Arc::new(Engine::group_commit(leased(url).await, Some(sim_locks()))),
     ]
 }
 

@@ -16,8 +16,8 @@ use crate::support::records::{self, basket, lock};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_cancelled_while_waiting_for_a_lock_is_never_applied() {
     let (backend, redlock) = (Backend::sqlite().await, sim_locks());
-    let repository =
-        Engine::redlock(backend.leased.clone(), redlock.clone()).with_queue_timeout(PATIENCE);
+    let repository = Engine::group_commit(backend.leased.clone(), Some(redlock.clone()))
+        .with_queue_timeout(PATIENCE);
     let key = records::make(&repository, 10).await;
     let other = redlock.lock(key.lock_key()).await.unwrap();
     let moment = Duration::from_millis(200);
@@ -38,7 +38,7 @@ async fn a_request_cancelled_while_waiting_for_a_lock_is_never_applied() {
 async fn a_request_in_a_transaction_is_still_applied_after_its_caller_cancels() {
     own_process!();
     let backend = Backend::sqlite().await;
-    let repository = Engine::redlock(backend.leased.clone(), sim_locks());
+    let repository = Engine::group_commit(backend.leased.clone(), Some(sim_locks()));
     let key = records::make(&repository, 10).await;
     let (begun, gone) = (Arc::new(Notify::new()), Arc::new(OnceLock::new()));
     let pause = {

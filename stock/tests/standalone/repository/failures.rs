@@ -27,8 +27,8 @@ const WAIT: Duration = Duration::from_secs(5);
 async fn requests_finish_and_apply_at_most_once_despite_panics_and_lock_node_outages() {
     own_process!();
     let (backend, nodes) = (Backend::sqlite().await, sim_nodes());
-    let repository =
-        Engine::redlock(backend.leased.clone(), locks_on(&nodes)).with_queue_timeout(WAIT);
+    let repository = Engine::group_commit(backend.leased.clone(), Some(locks_on(&nodes)))
+        .with_queue_timeout(WAIT);
     let keys = make_many(&repository, 3, 1_000_000).await;
     for moment in ["redlocked-claimed", "redlocked-written"] {
         fail::cfg(moment, "2%panic").unwrap();

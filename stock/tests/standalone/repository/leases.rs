@@ -33,8 +33,8 @@ const SOON: Duration = Duration::from_secs(2);
 async fn a_change_fails_with_lock_contended_while_another_client_holds_the_lock() {
     let backend = Backend::sqlite().await;
     let redlock = sim_locks();
-    let repository =
-        Engine::redlock(backend.leased.clone(), redlock.clone()).with_queue_timeout(SOON);
+    let repository = Engine::group_commit(backend.leased.clone(), Some(redlock.clone()))
+        .with_queue_timeout(SOON);
     let key = records::make(&repository, 10).await;
     let held = redlock.lock(key.lock_key()).await.unwrap();
     let error = repository
@@ -48,6 +48,26 @@ async fn a_change_fails_with_lock_contended_while_another_client_holds_the_lock(
         .await
         .unwrap();
     assert_eq!(after.version, 1, "the refused one left nothing behind");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_skips_the_lease_of_another_instance_and_leaves_its_token_in_the_row() {
+    let (backend, nodes) = (Backend::sqlite().await, sim_nodes());
+    let repository = backend.redlocked(&locks_on(&nodes));
+    let key = records::make(repository.as_ref(), 10).await;
+    let other = locks_on(&nodes);
+    let held = other
+        .lock(key.lock_key())
+        .owner("stock-instance/1")
+        .await
+        .unwrap();
+    backend.set_fence(key, held.fence().get()).await;
+
+    let id = repository.apply(basket(&[key])).await.unwrap().request_id;
+    let entries = backend.store.find_requests(&[id]).await.unwrap();
+    assert_eq!((entries[0].version, entries[0].fence), (1, None));
+    let row = backend.store.read(key).await.unwrap().unwrap();
+    assert_eq!(row.fence, held.fence().get());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -84,7 +104,7 @@ async fn closing_the_repository_settles_pending_requests_and_releases_its_locks(
     stock::internals::metrics::install();
     let backend = Backend::sqlite().await;
     let nodes = sim_nodes();
-    let repository = Engine::redlock(backend.leased.clone(), locks_on(&nodes));
+    let repository = Engine::group_commit(backend.leased.clone(), Some(locks_on(&nodes)));
     let key = records::make(&repository, 1_000).await;
     let mut clients = tokio::task::JoinSet::new();
     for _ in 0..CLIENTS {

@@ -46,7 +46,8 @@ async fn writes_to_a_full_sqlite_file_fail_and_work_again_once_space_is_freed() 
     });
     let store = store::open(&url).await.unwrap();
     let row_lock: Arc<dyn StockRepository> = Arc::new(Engine::row_lock(store.clone()));
-    let redlocked: Arc<dyn StockRepository> = Arc::new(Engine::redlock(store.clone(), sim_locks()));
+    let redlocked: Arc<dyn StockRepository> =
+        Arc::new(Engine::group_commit(store.clone(), Some(sim_locks())));
 
     let mut answered = 0;
     for repository in [&row_lock, &redlocked, &row_lock] {

@@ -94,7 +94,7 @@ async fn a_read_only_sqlite_file_fails_writes_with_store_read_only_and_allows_re
     drop(file);
     let store = store::open(&backend.url.parse().unwrap()).await.unwrap();
     let row_lock = Engine::row_lock(store.clone());
-    let redlocked = Engine::redlock(store.clone(), sim_locks());
+    let redlocked = Engine::group_commit(store.clone(), Some(sim_locks()));
     let repositories: [&dyn StockRepository; 2] = [&row_lock, &redlocked];
     for repository in repositories {
         let error = repository.change(lock(key, 1)).await.unwrap_err();

@@ -64,3 +64,9 @@ pub(crate) fn locks(nodes: &[RedisServer]) -> Redlock {
     let builder = lock_builder().nodes(nodes.iter().map(RedisServer::url));
     builder.build().unwrap()
 }
+
+/// These servers as a value of `REDLOCK_NODES`.
+pub(crate) fn urls(nodes: &[RedisServer]) -> String {
+    let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
+    urls.join(",")
+}

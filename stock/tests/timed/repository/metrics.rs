@@ -110,7 +110,7 @@ async fn redlock_repository_metrics_report_waits_batches_commits_and_stale_lease
     own_process!();
     let handle = PrometheusBuilder::new().install_recorder().unwrap();
     let backend = Backend::mariadb().await;
-    let repository = Engine::redlock(backend.leased.clone(), locks_on(&sim_nodes()));
+    let repository = Engine::group_commit(backend.leased.clone(), Some(locks_on(&sim_nodes())));
     let key = records::make(&repository, 1_000_000).await;
     let figures = Figures::of(&handle, "redlock");
     rush(&repository, key).await;

@@ -10,12 +10,12 @@ use rand::seq::IndexedRandom as _;
 use stock::domain::operation::StockKey;
 use stock::internals::repository::{Engine, StockRepository};
 use testkit::{RedisServer, eventually};
-use tokio::task::JoinSet;
+use tokio::task::{JoinHandle, JoinSet};
 
-use crate::support::backends::Backend;
+use crate::support::backends::{Backend, leased, locks};
 use crate::support::failpoints::BEFORE_COMMIT;
+use crate::support::pausable::{Pausable, SHORT_SESSIONS, TTL};
 use crate::support::records::{self, basket, make_many};
-use crate::support::worker::{self, TTL, Worker, urls};
 
 /// Clients of some instances that order baskets until they are stopped. Records the time of the
 /// slowest basket.
@@ -81,7 +81,9 @@ impl Rush {
 /// Three running instances, and a fourth one in another process that has stopped in the middle of a
 /// basket.
 struct Stopped {
-    process: Worker,
+    process: Pausable,
+    /// Returns the number of its baskets.
+    buyer: JoinHandle<u64>,
     /// The records of its basket.
     own: Vec<StockKey>,
     others: Vec<StockKey>,
@@ -94,15 +96,16 @@ impl Stopped {
         let nodes = RedisServer::fleet(3).await.unwrap();
         let mut instances = Vec::new();
         for _ in 0..3 {
-            instances.push(worker::repository(&backend.url, &urls(&nodes)).await);
+            let store = leased(&backend.url).await;
+            instances.push(Engine::group_commit(store, Some(locks(&nodes))));
         }
         let own = make_many(backend.row_lock().as_ref(), 3, 1_000_000).await;
         let others = make_many(backend.row_lock().as_ref(), 8, 1_000_000).await;
-        let process = Worker::start(&backend.url, &urls(&nodes), None).await;
-        process.lock(&own, BEFORE_COMMIT, 500).await;
-        process.stopped().await;
+        let process = Pausable::start(backend, &nodes, &[SHORT_SESSIONS]).await;
+        let buyer = process.lock_until_paused(&own, BEFORE_COMMIT).await;
         Self {
             process,
+            buyer,
             own,
             others,
             instances,
@@ -114,6 +117,7 @@ impl Stopped {
 pub(crate) async fn a_stopped_instance_delays_the_others_once(backend: &Backend) {
     let Stopped {
         process,
+        buyer,
         own,
         others,
         instances,
@@ -145,7 +149,7 @@ pub(crate) async fn a_stopped_instance_delays_the_others_once(backend: &Backend)
     rush.end().await;
 
     process.resume();
-    let locked = process.locked().await;
+    let locked = buyer.await.unwrap();
     let (mut entries, mut units) = (0, 0);
     for key in own {
         let audit = records::reconciled_audit(backend.store.as_ref(), key).await;
@@ -169,11 +173,13 @@ async fn an_instance_killed_mid_transaction_does_not_delay_the_others() {
     let backend = Backend::mariadb().await;
     let Stopped {
         process,
+        buyer,
         own,
         others,
         instances,
         _nodes,
     } = Stopped::on(&backend).await;
+    buyer.abort();
     drop(process);
     let rush = Rush::over(&instances, 4, &[own, others].concat());
     tokio::time::sleep(Duration::from_secs(2)).await;

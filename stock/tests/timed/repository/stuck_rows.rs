@@ -24,7 +24,7 @@ const LATER: Duration = Duration::from_millis(700);
 /// writer.
 pub(crate) async fn known_rows_that_get_stuck_delay_themselves_only(backend: &Backend) {
     stock::internals::metrics::install();
-    let repository = Engine::redlock(backend.leased.clone(), sim_locks());
+    let repository = Engine::group_commit(backend.leased.clone(), Some(sim_locks()));
     let (stuck, free) = (make(&repository, 3).await, make(&repository, 6).await);
     let (waiting, going) = (Rush::on(&repository, &stuck), Rush::on(&repository, &free));
     eventually(async || figure(COMMITS) > 20).await;
@@ -76,7 +76,7 @@ async fn requests_waiting_on_many_locked_rows_do_not_starve_other_requests() {
     own_process!();
     let backend = Backend::mariadb().await;
     stock::internals::metrics::install();
-    let repository = Engine::redlock(backend.leased.clone(), sim_locks());
+    let repository = Engine::group_commit(backend.leased.clone(), Some(sim_locks()));
     let mut stuck = make(&repository, 40).await;
     stuck.sort_unstable();
     let mut holder = backend.store.begin().await.unwrap();

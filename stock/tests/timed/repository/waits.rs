@@ -12,7 +12,7 @@ use crate::support::records::{self, basket, lock, make_many};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_basket_that_times_out_on_a_locked_row_is_never_applied() {
     let backend = Backend::mariadb().await;
-    let repository = Engine::redlock(backend.leased.clone(), sim_locks())
+    let repository = Engine::group_commit(backend.leased.clone(), Some(sim_locks()))
         .with_queue_timeout(Duration::from_secs(1));
     let keys = make_many(&repository, 2, 10).await;
     let mut holder = backend.store.begin().await.unwrap();
@@ -38,7 +38,7 @@ async fn a_basket_that_times_out_on_a_locked_row_is_never_applied() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_locked_row_does_not_delay_requests_for_other_records() {
     let backend = Backend::mariadb().await;
-    let repository = Engine::redlock(backend.leased.clone(), sim_locks());
+    let repository = Engine::group_commit(backend.leased.clone(), Some(sim_locks()));
     let (blocked, free) = (
         records::make(&repository, 10).await,
         records::make(&repository, 1_000).await,
@@ -83,7 +83,7 @@ async fn a_locked_row_does_not_delay_requests_for_other_records() {
 #[tokio::test(flavor = "multi_thread")]
 async fn baskets_and_single_changes_of_the_same_records_do_not_wait_for_each_other() {
     let backend = Backend::sqlite().await;
-    let repository = Engine::redlock(backend.leased.clone(), sim_locks());
+    let repository = Engine::group_commit(backend.leased.clone(), Some(sim_locks()));
     let keys = [
         records::make(&repository, 1_000).await,
         records::make(&repository, 1_000).await,

@@ -1,19 +1,23 @@
-//! Two processes with the resident repository share a Redis and a database. One of them is killed
+//! Two instances with the resident repository share a Redis and a database. One of them is killed
 //! or paused while it writes orders, and the other one continues. No order is lost or written
 //! twice.
 
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
+use reqwest::Method;
+use serde_json::json;
 use stock::domain::operation::StockKey;
 use stock::domain::request::RequestId;
 use stock::internals::repository::StockRepository;
 use testkit::{PATIENCE, RedisServer, eventually};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 
-use crate::support::backends::Backend;
-use crate::support::records;
-use crate::support::seller::{self, Fate, Place, Seller};
-use crate::support::worker::TTL;
+use crate::support::backends::{Backend, locks};
+use crate::support::pausable::{Pausable, SHORT_SESSIONS, TTL};
+use crate::support::service::Client;
+use crate::support::{records, resident};
 
 /// The rows are written and locked.
 const WRITTEN: &str = "redlocked-before-commit";
@@ -24,12 +28,78 @@ const COMMITTED: &str = "resident-before-removal";
 /// How long after the end of the lease another instance takes over.
 const GRACE: Duration = Duration::from_secs(4);
 
+/// The number of concurrent requests to each instance.
+const CLIENTS: usize = 8;
+
+/// An instance, and buyers who lock single units until the sale ends.
+struct Seller {
+    instance: Pausable,
+    is_over: CancellationToken,
+    buyers: JoinSet<Vec<RequestId>>,
+}
+
+impl Seller {
+    async fn start(backend: &Backend, redis: &[RedisServer], key: StockKey) -> Self {
+        let port = redis[0].port().to_string();
+        let settings = [
+            ("STOCK_REPOSITORY", "resident"),
+            ("REDIS_HOST", "127.0.0.1"),
+            ("REDIS_PORT", &port),
+            SHORT_SESSIONS,
+        ];
+        let instance = Pausable::start(backend, redis, &settings).await;
+        let is_over = CancellationToken::new();
+        let buyers = (0..CLIENTS).map(|_| buy(instance.client.clone(), key, is_over.clone()));
+        Self {
+            buyers: buyers.collect(),
+            instance,
+            is_over,
+        }
+    }
+
+    async fn pause_at(&self, moment: &str) {
+        self.instance.server.pause_at(moment).unwrap();
+        self.instance.server.paused(PATIENCE).await.unwrap();
+    }
+
+    /// Ends the sale and the instance, and returns the answered requests.
+    async fn end(&mut self) -> Vec<RequestId> {
+        self.is_over.cancel();
+        let answered = std::mem::take(&mut self.buyers).join_all().await.concat();
+        if !self.instance.server.has_ended() {
+            assert!(self.instance.server.stop().await.unwrap().success());
+        }
+        answered
+    }
+}
+
+/// Returns the answered requests when the sale is over, or the instance is dead.
+async fn buy(client: Client, key: StockKey, is_over: CancellationToken) -> Vec<RequestId> {
+    let path = format!("/v1/stocks/{}/0/lock", key.variant_id);
+    let mut answered = Vec::new();
+    while !is_over.is_cancelled() {
+        let id = RequestId::generate();
+        let body = json!({"request_id": id.as_str(), "quantity": 1});
+        // The database ends the connections of a paused process, so some requests must be repeated.
+        loop {
+            // Leave the processors to the instances.
+            tokio::time::sleep(Duration::from_millis(10)).await;
+            match client.ask(Method::POST, &path).json(&body).send().await {
+                Ok(response) if response.status() == 200 => break,
+                Ok(response) => assert_eq!(response.status(), 503),
+                Err(_) => return answered,
+            }
+        }
+        answered.push(id);
+    }
+    answered
+}
+
 /// A database, a Redis that is also the lock node, a record, and two sellers. The first one writes
 /// the orders.
 struct Scene {
     backend: Backend,
-    _redis: RedisServer,
-    place: Place,
+    redis: Vec<RedisServer>,
     key: StockKey,
     first: Seller,
     second: Seller,
@@ -37,18 +107,11 @@ struct Scene {
 
 impl Scene {
     async fn new() -> Self {
-        let (backend, redis) = (
-            Backend::mariadb().await,
-            RedisServer::start().await.unwrap(),
-        );
-        let place = Place {
-            database: backend.url.clone(),
-            redis: redis.url(),
-        };
+        let (backend, redis) = tokio::join!(Backend::mariadb(), RedisServer::fleet(1));
+        let redis = redis.unwrap();
         let key = records::make(backend.row_lock().as_ref(), 1_000_000).await;
-        let first = Seller::start(&place).await;
-        first.sell(key).await;
-        let written = async || {
+        let first = Seller::start(&backend, &redis, key).await;
+        let version = async || {
             backend
                 .store
                 .read(key)
@@ -57,15 +120,15 @@ impl Scene {
                 .unwrap()
                 .record
                 .version
-                > 0
         };
-        eventually(written).await;
-        let second = Seller::start(&place).await;
-        second.sell(key).await;
+        eventually(async || version().await > 0).await;
+        let second = Seller::start(&backend, &redis, key).await;
+        // Both sell for a while before the first one is interrupted.
+        let before = version().await;
+        eventually(async || version().await > before + 100).await;
         Self {
             backend,
-            _redis: redis,
-            place,
+            redis,
             key,
             first,
             second,
@@ -104,7 +167,7 @@ impl Scene {
             "{} answers are not a sale",
             answered.len()
         );
-        let resident = self.place.open().await;
+        let resident = resident::open(&self.backend, &self.redis[0], &locks(&self.redis)).await;
         resident.wait_for_write_back(PATIENCE).await.unwrap();
         let audit = records::reconciled_audit(self.backend.store.as_ref(), self.key).await;
         let entries = usize::try_from(audit.log.entries).unwrap();
@@ -145,16 +208,17 @@ impl Scene {
 
 async fn killed_at(moment: &str) {
     let scene = Scene::new().await;
-    scene.first.interrupt_at(moment, Fate::Killed).await;
+    scene.first.pause_at(moment).await;
+    scene.first.instance.server.kill();
     scene.is_taken_over().await;
-    scene.adds_up(seller::CLIENTS).await;
+    scene.adds_up(CLIENTS).await;
 }
 
 async fn stopped_at(moment: &str) {
     let scene = Scene::new().await;
-    scene.first.interrupt_at(moment, Fate::Stopped).await;
+    scene.first.pause_at(moment).await;
     scene.is_taken_over().await;
-    scene.first.resume();
+    scene.first.instance.resume();
     // It notices that its lease is lost, and continues to sell.
     let before = scene.written().await;
     eventually(async || scene.written().await > before + 100).await;

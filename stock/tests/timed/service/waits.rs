@@ -7,10 +7,9 @@ use serde_json::json;
 use tempfile::TempDir;
 use testkit::RedisServer;
 
-use crate::support::backends::{Backend, locks};
+use crate::support::backends::{Backend, locks, urls};
 use crate::support::program::Service;
 use crate::support::records;
-use crate::support::worker::urls;
 
 /// During a rolling update, load balancers need some seconds to notice that an instance ends.
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use chaos::{BUGS, Scenario, Settings, client, instance};
+use chaos::{BUGS, Scenario, Settings, client};
 use clap::builder::PossibleValuesParser;
 use clap::{Parser, Subcommand};
 
@@ -29,8 +29,6 @@ enum Verb {
     Client,
     #[command(name = client::RSLOCK_ROLE, hide = true)]
     ClientRslock,
-    #[command(name = instance::ROLE, hide = true)]
-    Instance,
 }
 
 #[derive(clap::Args)]
@@ -71,7 +69,6 @@ async fn carry_out() -> anyhow::Result<ExitCode> {
         }
         Verb::Client => client::serve().await?,
         Verb::ClientRslock => client::serve_rslock().await?,
-        Verb::Instance => instance::serve().await?,
     }
     Ok(ExitCode::SUCCESS)
 }

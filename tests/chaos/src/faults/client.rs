@@ -11,7 +11,6 @@ use tokio::sync::Mutex;
 
 use super::Fault;
 use crate::child::Child;
-use crate::instance::{Ask, NO_ANSWER, Question};
 
 /// Starts the process of a member again. The number counts its processes.
 type Start = Box<dyn Fn(u32) -> BoxFuture<'static, anyhow::Result<Arc<Child>>> + Send + Sync>;
@@ -68,10 +67,6 @@ impl Member {
     }
 }
 
-/// How long an instance may take to get a command, and how often this is checked.
-const HEARD: Duration = Duration::from_millis(600);
-const LOOKS: u32 = 12;
-
 /// How long a graceful shutdown may take.
 const SHUTDOWN: Duration = Duration::from_secs(30);
 
@@ -80,7 +75,7 @@ const SHUTDOWN: Duration = Duration::from_secs(30);
 pub(crate) enum How {
     /// It is paused (SIGSTOP).
     Pause,
-    /// It pauses itself at the given point.
+    /// It pauses itself at the given failpoint. Only for `stock serve`.
     PauseAt(&'static str),
     /// It is killed, and started again.
     Kill,
@@ -122,15 +117,7 @@ impl Fault for MemberFault {
         Box::pin(async {
             match &self.how {
                 How::Pause => Ok(self.living().await?.process().pause().await?),
-                How::PauseAt(moment) => {
-                    tell(
-                        &*self.living().await?,
-                        Question::StopAt {
-                            moment: (*moment).to_owned(),
-                        },
-                    )
-                    .await
-                }
+                How::PauseAt(moment) => Ok(self.living().await?.service()?.pause_at(moment)?),
                 How::Kill => {
                     self.member.kill().await;
                     Ok(())
@@ -165,35 +152,13 @@ impl Fault for MemberFault {
                 How::Pause => Ok(self.living().await?.process().resume()?),
                 How::PauseAt(moment) => {
                     let child = self.living().await?;
-                    child.process().resume()?;
-                    tell(
-                        &child,
-                        Question::GoOn {
-                            moment: (*moment).to_owned(),
-                        },
-                    )
-                    .await?;
-                    // The process may reach the point again before it gets the command.
-                    for _ in 0..LOOKS {
-                        tokio::time::sleep(HEARD / LOOKS).await;
-                        child.process().resume()?;
-                    }
-                    Ok(())
+                    Ok(child.service()?.end_pause_at(moment).await?)
                 }
                 How::Kill | How::Restart => self.member.revive().await,
                 How::DropFutures => Ok(()),
             }
         })
     }
-}
-
-/// Sends a command to an instance, without waiting for an answer.
-async fn tell(child: &Child, question: Question) -> anyhow::Result<()> {
-    let ask = Ask {
-        number: NO_ANSWER,
-        question,
-    };
-    Ok(child.process().say(&serde_json::to_string(&ask)?).await?)
 }
 
 /// A fault during all of which a member is paused. So the member learns of the fault only when it

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use super::once::EXPIRY;
-use crate::instance::{Call, Cart, Checkout};
 use crate::record::{Asked, History, Logged, Verdict};
+use crate::requests::{Call, Cart, Checkout};
 
 /// A log entry: its variant, its action and its quantity.
 type Move<'a> = (u64, &'a str, i64);

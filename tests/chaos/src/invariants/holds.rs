@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use super::once::EXPIRY;
-use crate::instance::{Call, Key};
 use crate::record::{Asked, History, Logged};
+use crate::requests::{Call, Key};
 
 /// The name under which the units of operations without an order are counted. The database has no
 /// hold for them.

@@ -33,8 +33,8 @@ pub(super) fn check(history: &History) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::clock::now;
-    use crate::instance::Part;
     use crate::record::{Asked, Op, Record, Span, Told, Verdict};
+    use crate::requests::Part;
 
     /// How long Redis is down, in milliseconds.
     const AWAY: i64 = 400;

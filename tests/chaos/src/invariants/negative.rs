@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::levels::{Levels, apply};
-use crate::instance::Key;
 use crate::record::{History, Logged, Stored};
+use crate::requests::Key;
 
 pub(super) fn check(history: &History) -> Vec<String> {
     let mut of_record: BTreeMap<Key, Vec<&Logged>> = BTreeMap::new();

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use crate::clock::Nanos;
-use crate::instance::{Levels, Line, Part, WholeOrder};
 use crate::record::{Asked, History, Logged, Op, Verdict};
+use crate::requests::{Levels, Line, Part, WholeOrder};
 
 /// The prefix of requests that unlock expired holds.
 pub(super) const EXPIRY: &str = "expire:";
@@ -159,8 +159,8 @@ fn is_as_told((entry, told): (&&Logged, &Levels)) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::instance::Key;
     use crate::record::Told;
+    use crate::requests::Key;
 
     /// The violations for a lock of one unit with these records in its answer.
     fn wrong_with(records: Vec<Levels>, answers: Answers) -> Option<String> {

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use crate::clock::Nanos;
-use crate::instance::Key;
 use crate::record::{History, Verdict};
+use crate::requests::Key;
 
 /// An operation on one record.
 struct Step {

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::instance::Key;
 use crate::ledger::Accepted;
 use crate::record::History;
+use crate::requests::Key;
 
 pub(super) fn check(history: &History) -> Vec<String> {
     let mut broken = of_ledger(history);

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use super::levels::apply;
-use crate::instance::Key;
 use crate::record::{History, Logged, Stored};
+use crate::requests::Key;
 
 pub(super) fn check(history: &History) -> Vec<String> {
     let mut of_record: BTreeMap<Key, Vec<&Logged>> = BTreeMap::new();

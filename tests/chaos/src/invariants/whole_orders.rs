@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::once::EXPIRY;
-use crate::instance::Key;
 use crate::record::{Asked, History, Logged};
+use crate::requests::Key;
 
 /// Units of each record.
 type Units = BTreeMap<Key, i64>;

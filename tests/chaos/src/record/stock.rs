@@ -4,7 +4,7 @@ use anyhow::Context;
 use testkit::{Row, SqlServer};
 
 use crate::clock::Nanos;
-use crate::instance::{Checkout, Key, Levels, Line, Part, WholeOrder};
+use crate::requests::{Checkout, Key, Levels, Line, Part, WholeOrder};
 
 /// Errors that are temporary. Nothing has changed after them.
 pub(crate) const TEMPORARY_ERRORS: [&str; 7] = [

@@ -9,7 +9,7 @@ mod usage;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use tokio::time::{Instant, sleep_until};
 
 use self::checks::Seen;
@@ -17,7 +17,7 @@ use self::rush::Sample;
 use self::usage::Usage;
 use super::Settings;
 use super::locks::finish;
-use super::stock::{Counter, DATABASE, StockStage, StockWorld, build};
+use super::stock::{DATABASE, StockStage, StockWorld, build};
 use crate::plan;
 use crate::record::{History, Record};
 
@@ -44,9 +44,7 @@ pub(super) async fn run(
     record: &Arc<Record>,
 ) -> anyhow::Result<History> {
     let (mut world, counters) = build(&stage.stock, settings, record).await?;
-    let Some(Counter::Http(way)) = counters.first().cloned() else {
-        bail!("no service")
-    };
+    let way = counters.first().context("no service")?.clone();
     let process = world.instances[0]
         .child()
         .await
@@ -59,7 +57,7 @@ pub(super) async fn run(
     let samples = Arc::new(Mutex::new(Vec::new()));
     let tell = teller(&samples, record);
     // A separate client, whose connections end with it.
-    let rushing = Counter::Http(Arc::new(way.like()?));
+    let rushing = way.like()?;
     let rushing = tokio::spawn(rush::rush(
         rushing,
         settings.seed,

@@ -28,7 +28,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use self::buyer::Buyer;
-pub(crate) use self::counter::{Counter, Http};
+pub(crate) use self::counter::Counter;
 use self::customer::{CUSTOMERS, Customer};
 use self::forwarding::Forwarding;
 pub(crate) use self::instances::Instance;
@@ -40,11 +40,11 @@ use super::world::{Nodes, Servers};
 use crate::faults::client::Member;
 use crate::faults::link::Link;
 use crate::faults::node::Node;
-use crate::instance::Checkout;
 use crate::invariants::recovery::work_until;
 use crate::plan::{self, Step};
 use crate::record::stock::{held, logged, stored};
 use crate::record::{Asked, History, Logged, Op, Record, Told, Verdict};
+use crate::requests::Checkout;
 
 /// The database that instances use.
 pub(crate) const DATABASE: &str = "test";
@@ -69,13 +69,13 @@ const ENDING: Duration = Duration::from_secs(30);
 pub(crate) enum Work {
     /// Locks of single units of one record.
     Lock,
-    /// All operations of an order's life, on several records, and reads.
+    /// All operations of an order's life, on several records, and reads that no cache serves.
     Everything,
     /// The same beside customers, who use the checkout that the manual advises. Requests must be
     /// forwarded to the writer. Buyers read the database, and a reader of each instance reads its
     /// cache.
     Checkouts,
-    /// All operations without reads, because caches may have older versions.
+    /// All operations without reads.
     Changes,
     /// Orders, which are paid in time or not.
     Orders,
@@ -116,6 +116,8 @@ pub(crate) struct StockStage {
     pub(crate) instances: &'static [Instance],
     /// Further settings of the services.
     pub(crate) settings: &'static [(&'static str, &'static str)],
+    /// Failpoints of the services that are not bugs.
+    pub(crate) failpoints: &'static [&'static str],
     pub(crate) buyers: u64,
     pub(crate) records: u64,
     pub(crate) opening: u64,
@@ -233,9 +235,7 @@ async fn repeat_until_settled(
 async fn total(counters: &[Counter], metric: &str) -> anyhow::Result<f64> {
     let mut total = 0.0;
     for counter in counters {
-        if let Counter::Http(way) = counter {
-            total += way.figure(metric).await?;
-        }
+        total += counter.figure(metric).await?;
     }
     Ok(total)
 }
@@ -257,7 +257,7 @@ async fn at_rest(stage: &StockStage, world: &StockWorld, counters: &[Counter], r
     let until = Instant::now() + SETTLING;
     let is_over = || Instant::now() > until;
     if stage.levels.is_some() {
-        while !futures_util::future::join_all(counters.iter().map(is_written_back))
+        while !futures_util::future::join_all(counters.iter().map(Counter::is_written_back))
             .await
             .contains(&true)
         {
@@ -267,16 +267,10 @@ async fn at_rest(stage: &StockStage, world: &StockWorld, counters: &[Counter], r
             sleep(Duration::from_millis(100)).await;
         }
     }
-    // Only services unlock expired holds.
-    let has_service = counters
-        .iter()
-        .any(|counter| matches!(counter, Counter::Http(_)));
-    if has_service
-        && matches!(
-            stage.work,
-            Work::Checkouts | Work::Orders | Work::WholeOrders | Work::Sale
-        )
-    {
+    if matches!(
+        stage.work,
+        Work::Checkouts | Work::Orders | Work::WholeOrders | Work::Sale
+    ) {
         while !world
             .database
             .query(DATABASE, OVERDUE)
@@ -293,14 +287,6 @@ async fn at_rest(stage: &StockStage, world: &StockWorld, counters: &[Counter], r
     }
 }
 
-/// Whether a service has written all answered orders.
-async fn is_written_back(counter: &Counter) -> bool {
-    match counter {
-        Counter::Http(way) => way.is_written_back().await,
-        Counter::Lines(_) => false,
-    }
-}
-
 /// Starts the servers, fills the database, starts the instances, and waits until they are ready.
 pub(super) async fn build(
     stage: &StockStage,
@@ -309,11 +295,9 @@ pub(super) async fn build(
 ) -> anyhow::Result<(StockWorld, Arc<[Counter]>)> {
     let mut world = servers(stage, record).await?;
     instances::start(stage, settings, &mut world).await?;
-    if stage.work == Work::Checkouts
-        && let Some(Counter::Http(service)) = world.counters.first()
-    {
+    if stage.work == Work::Checkouts {
         for variant in 1..=stage.records {
-            service.give_sku(variant, stage.opening).await?;
+            world.counters[0].give_sku(variant, stage.opening).await?;
         }
     }
     let counters = world.counters.clone();

@@ -115,6 +115,17 @@ async fn chaos_catches_stale_writes_when_the_fencing_token_is_ignored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn chaos_catches_an_instance_that_skips_a_lease_without_locking_the_row() {
+    let invariant = "levels equal the sum of the log";
+    caught_within(
+        SHORT,
+        SEEDS,
+        ("redlocked-skip-locks-no-rows", "stock-stale", invariant),
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn chaos_catches_overselling_as_negative_stock() {
     caught_within(
         SHORT,
@@ -256,8 +267,6 @@ async fn chaos_catches_resident_orders_that_wait_for_a_quorum() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chaos_catches_a_response_sent_before_the_commit() {
-    // Without HTTP, because a service cannot respond without a record, and buyers would retry for a
-    // long time.
     let invariant = "real time agrees with versions";
     caught_within(
         SHORT,

@@ -37,7 +37,7 @@ impl World {
         let (rng, now) = (StdRng::seed_from_u64(seed), Instant::now());
         let (wanted, fences, floors) = (Vec::new(), HashMap::new(), HashMap::new());
         Self {
-            table: LeaseTable::new(RepositoryMetrics::new("test"), LeaseQueuing::BehindAll),
+            table: LeaseTable::new(RepositoryMetrics::new("test")),
             redlock,
             rng,
             now,

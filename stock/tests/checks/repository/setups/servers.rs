@@ -64,7 +64,10 @@ pub(super) async fn two_of_each_kind(backend: &Backend, redlocks: [Redlock; 2]) 
     let repositories = [
         backend.redlocked(&first),
         backend.row_lock(),
-        Arc::new(Engine::redlock(leased(&backend.url).await, second)),
+        Arc::new(Engine::group_commit(
+            leased(&backend.url).await,
+            Some(second),
+        )),
         Arc::new(Engine::row_lock(migrated(&backend.url).await)),
     ];
     Subject::new(backend, repositories)

@@ -4,7 +4,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use testkit::{PATIENCE, Proxy, RedisServer, SqlServer, eventually};
+use testkit::{PATIENCE, Proxy, RedisServer, SqlServer, StockServer, eventually};
 use tokio::net::TcpStream;
 
 use super::{SILENT, is_done_and_undone, is_hurt, says};
@@ -113,16 +113,17 @@ async fn link_faults_block_delay_or_reset_connections_and_are_undone() {
     }
 }
 
-/// A member whose process reports its commands, and pauses itself on command.
+/// A member that acts like a service whose only failpoint is `a-moment`.
 async fn member(record: &Arc<Record>) -> Arc<Member> {
     let record = record.clone();
     let start = move |_| {
         let record = record.clone();
         Box::pin(async move {
-            let mut command = Command::new("sh");
-            let script = "read -r orders; echo ready; while read -r line; do case $line in *StopAt*) kill -STOP $$;; esac; done";
-            command.args(["-c", script]);
-            Child::start(command, "a client", "begin", record, |_| {}).await
+            let script = "echo listening on http://127.0.0.1:0; while sleep 0.01; do \
+                rm \"$STOCK_PAUSES/a-moment\" 2>/dev/null && kill -STOP $$; done";
+            let server =
+                StockServer::start_pausable(Command::new("sh").args(["-c", script])).await?;
+            Ok(Child::of_service(server, "a client", record))
         }) as _
     };
     Member::start("a client".to_owned(), Box::new(start))
@@ -156,7 +157,9 @@ async fn process_faults_pause_and_kill_a_client_process_and_are_undone() {
         member: member.clone(),
         how: MemberHow::PauseAt("never"),
     };
+    never.inject().await.unwrap();
     assert!(!never.bites().await, "the process is not paused");
+    never.undo().await.unwrap();
     let first = member.child().await.unwrap().process().id();
     let fault = MemberFault {
         member: member.clone(),

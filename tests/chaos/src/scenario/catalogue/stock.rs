@@ -13,7 +13,6 @@ use super::super::world::Servers;
 use super::super::{Scenario, Stage};
 use super::{anywhere, containers};
 use crate::faults::clock;
-use crate::instance::Kind;
 use crate::invariants::Invariant::{
     self, Checkout, ExactlyOnce, Holds, Losses, NothingNegative, OrdersOnce, Payments,
     RealTimeOrder, Recovery, StaleWrites, Sums, WholeOrders,
@@ -60,7 +59,7 @@ const ORDERS: &[Invariant] = &[StaleWrites, NothingNegative, Sums, OrdersOnce, R
 /// from earlier answers.
 const FORGETTING: &[Invariant] = &[StaleWrites, NothingNegative, Sums, Losses, Recovery];
 
-/// For whole orders through services.
+/// For whole orders.
 const WHOLE: &[Invariant] = &[
     StaleWrites,
     NothingNegative,
@@ -68,17 +67,6 @@ const WHOLE: &[Invariant] = &[
     ExactlyOnce,
     RealTimeOrder,
     Holds,
-    WholeOrders,
-    Recovery,
-];
-
-/// For whole orders through repositories, which do not unlock expired holds.
-const WHOLE_BARE: &[Invariant] = &[
-    StaleWrites,
-    NothingNegative,
-    Sums,
-    ExactlyOnce,
-    RealTimeOrder,
     WholeOrders,
     Recovery,
 ];
@@ -94,12 +82,11 @@ const WHOLE_RESIDENT: &[Invariant] = &[
     Recovery,
 ];
 
-/// A repository in a process of this suite, with short leases. Only for scenarios that stop it at
-/// chosen points.
-const BARE: Instance = Instance::Bare(Kind::Redlock);
-
 /// The service as in production.
 const SERVICE: Instance = Instance::Service("redlock");
+
+/// The same with row locks alone.
+const ROW_LOCK: Instance = Instance::Service("row-lock");
 
 /// The same with resident records.
 const RESIDENT: Instance = Instance::Service("resident");
@@ -115,8 +102,9 @@ fn stage(plan: fn(&StockWorld, u64, Duration) -> Vec<Step>) -> StockStage {
         levels: None,
         container: false,
         link: false,
-        instances: &[BARE, BARE],
+        instances: &[SERVICE, SERVICE],
         settings: &[],
+        failpoints: &[],
         buyers: 16,
         records: 3,
         opening: 50,
@@ -132,7 +120,18 @@ fn services(plan: fn(&StockWorld, u64, Duration) -> Vec<Step>) -> StockStage {
     StockStage {
         servers: Servers::Durable,
         quarantine: false,
-        instances: &[SERVICE, SERVICE],
+        ..stage(plan)
+    }
+}
+
+/// Two services that are paused at chosen points. A pause outlasts their leases, and sometimes
+/// their sessions in the database.
+fn pausing(plan: fn(&StockWorld, u64, Duration) -> Vec<Step>) -> StockStage {
+    StockStage {
+        // No lock node restarts.
+        quarantine: false,
+        settings: &[("STOCK_LOCK_TTL", "2")],
+        failpoints: &["sessions-end-with-lock-ttl"],
         ..stage(plan)
     }
 }
@@ -157,7 +156,6 @@ fn checkouts(
     seconds: u64,
     mut stage: StockStage,
 ) -> Scenario {
-    stage.instances = &[SERVICE, SERVICE];
     // The default guard is ten seconds even with shorter leases, because another instance may have
     // the default time.
     stage.settings = if stage.quarantine {
@@ -198,7 +196,6 @@ pub(super) fn all() -> Vec<Scenario> {
              instance killed",
             28,
             StockStage {
-                instances: &[SERVICE, SERVICE],
                 work: Work::Lock,
                 records: 1,
                 opening: 1_000_000,
@@ -274,10 +271,10 @@ pub(super) fn all() -> Vec<Scenario> {
             "stock-orders-mixed",
             "the same requests to an instance with leases and one with row locks, both paused and killed",
             10,
-            WHOLE_BARE,
+            WHOLE,
             StockStage {
-                instances: &[BARE, Instance::Bare(Kind::RowLock)],
-                ..stage(plans::mixed)
+                instances: &[SERVICE, ROW_LOCK],
+                ..pausing(plans::mixed)
             },
         ),
         whole_orders(
@@ -338,7 +335,7 @@ pub(super) fn all() -> Vec<Scenario> {
                 10,
                 StockStage {
                     nodes: 3,
-                    instances: &[SERVICE, Instance::Service("row-lock")],
+                    instances: &[SERVICE, ROW_LOCK],
                     opening: 500,
                     work: Work::Orders,
                     ..services(no_quorum::plan)
@@ -417,21 +414,25 @@ pub(super) fn all() -> Vec<Scenario> {
             "stock-paused",
             "instances stop at the worst moments for longer than a lease, and die",
             12,
-            stage(plans::paused),
+            pausing(plans::paused),
         ),
         scenario(
             "stock-stale",
             "instances stop between reading and writing for longer than a lease",
             12,
-            stage(plans::stale),
+            StockStage {
+                // Without forwarding, both instances write, and skip each other's leases.
+                settings: &[("STOCK_LOCK_TTL", "2"), ("STOCK_ADVERTISE", "off")],
+                ..pausing(plans::stale)
+            },
         ),
         scenario(
             "stock-mixed",
             "an instance with leases beside one with row locks, both paused and killed",
             10,
             StockStage {
-                instances: &[BARE, Instance::Bare(Kind::RowLock)],
-                ..stage(plans::mixed)
+                instances: &[SERVICE, ROW_LOCK],
+                ..pausing(plans::mixed)
             },
         ),
         Scenario {

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::clock::{Nanos, now};
-use crate::instance::{Outcome, Part, Question};
+use crate::requests::{Outcome, Part, Question};
 use crate::scenario::stock::Counter;
 
 /// Time limit for an answer. It is longer than that of the service.

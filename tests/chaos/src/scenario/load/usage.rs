@@ -1,14 +1,13 @@
 //! The resources that a service uses, from the kernel and from its metrics.
 
 use std::fs;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
 use tokio::time::{Instant, sleep};
 
 use crate::clock::{Nanos, now};
-use crate::scenario::stock::Http;
+use crate::scenario::stock::Counter;
 
 /// How often they are measured.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -27,7 +26,7 @@ pub(super) struct Usage {
 }
 
 impl Usage {
-    pub(super) async fn of(process: u32, way: &Http) -> anyhow::Result<Self> {
+    pub(super) async fn of(process: u32, way: &Counter) -> anyhow::Result<Self> {
         let status = fs::read_to_string(format!("/proc/{process}/status"))?;
         let resident = status
             .lines()
@@ -50,7 +49,7 @@ impl Usage {
 }
 
 /// Measures the usage until then.
-pub(super) async fn watch(process: u32, way: Arc<Http>, until: Instant) -> Vec<(Nanos, Usage)> {
+pub(super) async fn watch(process: u32, way: Counter, until: Instant) -> Vec<(Nanos, Usage)> {
     let mut usages = Vec::new();
     while Instant::now() < until {
         usages.extend(
@@ -67,7 +66,7 @@ pub(super) async fn watch(process: u32, way: Arc<Http>, until: Instant) -> Vec<(
 /// The usage after the service has freed everything, or after that time.
 pub(super) async fn calm(
     process: u32,
-    way: &Http,
+    way: &Counter,
     rest: &Usage,
     within: Duration,
 ) -> anyhow::Result<Usage> {

@@ -13,8 +13,8 @@ use tokio::time::sleep;
 use self::order::Order;
 use super::retry::carry_through;
 use super::{Counter, StockStage, Work};
-use crate::instance::{Part, Question};
 use crate::record::{Op, Record, Verdict};
+use crate::requests::{Part, Question};
 
 /// The operations of an order's life, in their relative frequency.
 const OPERATIONS: [&str; 12] = [
@@ -27,6 +27,8 @@ pub(super) struct Buyer {
     number: u64,
     work: Work,
     records: u64,
+    /// Whether the instances have resident records, and so no cache.
+    is_resident: bool,
     counters: Arc<[Counter]>,
     record: Arc<Record>,
     over: Arc<AtomicBool>,
@@ -51,6 +53,7 @@ impl Buyer {
             number,
             work: stage.work,
             records: stage.records,
+            is_resident: stage.levels.is_some(),
             counters,
             record,
             over,
@@ -94,8 +97,10 @@ impl Buyer {
             };
         }
         match self.rng.random_range(0..10) {
-            0 if self.work == Work::Everything => Question::Read { variant },
-            0 if self.work == Work::Checkouts => Question::List { variant },
+            0 if self.work == Work::Everything && self.is_resident => Question::Read { variant },
+            0 if matches!(self.work, Work::Everything | Work::Checkouts) => {
+                Question::List { variant }
+            }
             1 if self.records > 1 => {
                 let other = variant % self.records + 1;
                 let quantity = self.rng.random_range(1..=3);

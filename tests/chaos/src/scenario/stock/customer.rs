@@ -14,8 +14,8 @@ use self::Event::{
 };
 use super::retry::carry_through;
 use super::{Counter, StockStage};
-use crate::instance::{Call, Cart, Checkout, Levels, Part, Question};
 use crate::record::{Op, Record, Verdict};
+use crate::requests::{Call, Cart, Checkout, Levels, Part, Question};
 
 /// How many of a scenario's buyers are customers. Each begins with another of the [`LIVES`].
 pub(super) const CUSTOMERS: u64 = LIVES.len() as u64;

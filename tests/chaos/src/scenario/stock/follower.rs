@@ -7,18 +7,15 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::Counter;
-use crate::instance::Key;
 use crate::record::Record;
+use crate::requests::Key;
 
 /// Reads all changes for ever. Each record must begin with version 0, and no change may be missing
 /// or come twice.
 pub(super) async fn follow(counters: Arc<[Counter]>, record: Arc<Record>) {
     let (mut cursor, mut next) = ("0".to_owned(), BTreeMap::new());
     for counter in counters.iter().cycle() {
-        let Counter::Http(service) = counter else {
-            return;
-        };
-        let Ok(changes) = service.changes(&cursor).await else {
+        let Ok(changes) = counter.changes(&cursor).await else {
             sleep(Duration::from_millis(20)).await;
             continue;
         };

@@ -6,24 +6,18 @@ use std::sync::Arc;
 use futures_util::future::{BoxFuture, try_join_all};
 use testkit::StockServer;
 
-use super::counter::Lines;
 use super::writer::Linked;
-use super::{Counter, DATABASE, Http, StockStage, StockWorld};
+use super::{Counter, DATABASE, StockStage, StockWorld};
 use crate::child::Child;
 use crate::faults::client::Member;
-use crate::instance::{Kind, Orders};
 use crate::record::Record;
 use crate::scenario::Settings;
-use crate::scenario::locks::TTL;
 use crate::scenario::world::urls_of;
 
 /// An instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Instance {
-    /// A repository in a process of this suite, which can be paused at dangerous points. Its leases
-    /// are short.
-    Bare(Kind),
-    /// `stock serve` with this repository, over HTTP.
+    /// `stock serve` with this repository.
     Service(&'static str),
     /// `stock serve` on the first half of the lock nodes, and after a restart on the second half.
     Moving,
@@ -60,18 +54,6 @@ pub(super) async fn start(
         variables.push(("REDLOCK_NODES", nodes.join(",")));
         let mut after_restart = Variables::new();
         match *instance {
-            Instance::Bare(kind) => {
-                let orders = Orders {
-                    name,
-                    database: database.clone(),
-                    nodes: nodes.clone(),
-                    kind,
-                    ttl_ms: u64::try_from(TTL.as_millis())?,
-                    bug: settings.bug.clone(),
-                };
-                starting.push(bare(settings.program.clone(), orders, record));
-                continue;
-            }
             Instance::Service(repository) => {
                 variables.push(("STOCK_REPOSITORY", repository.to_owned()));
             }
@@ -98,12 +80,14 @@ pub(super) async fn start(
 /// The settings that all services of a scenario have, except for the database and the lock nodes.
 fn variables(stage: &StockStage, settings: &Settings, world: &StockWorld) -> Variables {
     let guard = if stage.quarantine { "max-ttl" } else { "off" };
+    let mut failpoints = stage.failpoints.to_vec();
+    failpoints.extend(settings.bug.as_deref());
     let mut variables = vec![
         ("STOCK_DRAIN", "0".to_owned()),
         ("REDLOCK_RESTART_GUARD", guard.to_owned()),
         // Servers fail all the time here, so the log is of no use.
         ("RUST_LOG", "off".to_owned()),
-        ("STOCK_BUGS", settings.bug.clone().unwrap_or_default()),
+        ("STOCK_BUGS", failpoints.join(",")),
     ];
     if let Some(levels) = &world.levels {
         variables.extend([
@@ -117,15 +101,6 @@ fn variables(stage: &StockStage, settings: &Settings, world: &StockWorld) -> Var
     variables
 }
 
-fn bare(program: PathBuf, orders: Orders, record: Arc<Record>) -> Starting {
-    Box::pin(async move {
-        let lines = Arc::new(Lines::default());
-        let member = lines.clone().member(program, orders, record).await?;
-        lines.serve(&member);
-        Ok((member, Counter::Lines(lines)))
-    })
-}
-
 fn service(
     name: String,
     program: PathBuf,
@@ -134,8 +109,8 @@ fn service(
     record: Arc<Record>,
 ) -> Starting {
     Box::pin(async move {
-        let http = Arc::new(Http::new()?);
-        let (client, process_name) = (http.clone(), name.clone());
+        let counter = Counter::new()?;
+        let (client, process_name) = (counter.clone(), name.clone());
         let start = move |life| {
             let mut command = StockServer::command(&program);
             command.envs(variables.clone());
@@ -144,13 +119,13 @@ fn service(
             }
             let (client, name, record) = (client.clone(), process_name.clone(), record.clone());
             Box::pin(async move {
-                let server = StockServer::start(&mut command).await?;
+                let server = StockServer::start_pausable(&mut command).await?;
                 client.set_url(server.url());
                 Ok(Child::of_service(server, &name, record))
             }) as _
         };
         let member = Member::start(name, Box::new(start)).await?;
-        http.ready().await?;
-        Ok((member, Counter::Http(http)))
+        counter.ready().await?;
+        Ok((member, counter))
     })
 }

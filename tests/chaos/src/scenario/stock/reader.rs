@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::Counter;
-use crate::instance::{Levels, Outcome, Question};
 use crate::record::Record;
+use crate::requests::{Levels, Outcome, Question};
 
 /// How long the page waits for a response.
 const TIMEOUT: Duration = Duration::from_secs(2);

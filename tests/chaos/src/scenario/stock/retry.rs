@@ -8,8 +8,8 @@ use tokio::time::{Instant, sleep};
 
 use super::Counter;
 use crate::clock::now;
-use crate::instance::{Outcome, Question};
 use crate::record::{Asked, Op, TEMPORARY_ERRORS, Told, Verdict};
+use crate::requests::{Outcome, Question};
 
 /// How long a buyer waits for one answer.
 const PATIENCE: Duration = Duration::from_secs(6);
@@ -56,7 +56,7 @@ pub(super) async fn carry_through(
         Question::Change { id, parts } => Asked::Change { id, parts },
         Question::Order(order) => Asked::Order(order),
         Question::Checkout(checkout) => Asked::Checkout(checkout),
-        _ => Asked::Read,
+        Question::Read { .. } | Question::List { .. } => Asked::Read,
     };
     Op {
         buyer,

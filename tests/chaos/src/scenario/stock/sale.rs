@@ -12,8 +12,8 @@ use tokio::time::sleep;
 use super::Counter;
 use super::retry::carry_through;
 use crate::clock::now;
-use crate::instance::{Line, Part, Question, WholeOrder};
 use crate::record::{Record, Verdict};
+use crate::requests::{Line, Part, Question, WholeOrder};
 
 /// The variant that is in most orders, and sells out.
 const HOT: u64 = 1;

@@ -13,8 +13,8 @@ use tokio::time::sleep;
 
 use super::twins::Twins;
 use super::{Counter, StockStage};
-use crate::instance::{Key, Line, Part, Question, WholeOrder};
 use crate::record::Record;
+use crate::requests::{Key, Line, Part, Question, WholeOrder};
 
 /// The number of warehouses that have each variant.
 pub(super) const WAREHOUSES: u64 = 2;

@@ -10,8 +10,8 @@ use tokio::sync::oneshot;
 
 use super::Counter;
 use super::retry::carry_through;
-use crate::instance::Question;
 use crate::record::{Op, Record, Verdict};
+use crate::requests::Question;
 
 /// Refusals that no request gets if its twin is carried out: the cause would have refused both.
 const NOT_FOR_TWINS: [&str; 3] = ["hold_not_found", "hold_expired", "request_conflict"];

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use crate::instance::Part;
+use crate::requests::Part;
 
 /// How long an order may take to be paid, in seconds.
 const TO_PAY: u64 = 1;

@@ -1,60 +1,25 @@
-//! The orders to an instance, and its answers: lines of JSON.
+//! The requests that buyers send to an instance, and their outcomes.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
-use stock::domain::record::StockRecord;
-
-/// The number of requests without an answer.
-pub(crate) const NO_ANSWER: u64 = 0;
-
-/// The first line that an instance reads.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Orders {
-    pub(crate) name: String,
-    pub(crate) database: String,
-    pub(crate) nodes: Vec<String>,
-    pub(crate) kind: Kind,
-    pub(crate) ttl_ms: u64,
-    pub(crate) bug: Option<String>,
-}
-
-/// The kind of the repository.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Kind {
-    Redlock,
-    RowLock,
-}
-
-/// A request with its number, which the answer repeats.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Ask {
-    pub(crate) number: u64,
-    pub(crate) question: Question,
-}
-
 /// A request to an instance.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone)]
 pub(crate) enum Question {
     /// Carry out these changes, all or nothing.
     Change { id: String, parts: Vec<Part> },
     /// Carry out this request for a whole order.
     Order(WholeOrder),
-    /// Apply this call of the checkout. Only for services.
+    /// Apply this call of the checkout.
     Checkout(Checkout),
-    /// Read a record. A service may take it from its cache.
+    /// Read a record, possibly from a cache.
     Read { variant: u64 },
-    /// Read a record from the database, as a list does. Only for services.
+    /// Read a record from the database, as a list does.
     List { variant: u64 },
-    /// Pause at the given point.
-    StopAt { moment: String },
-    /// Do not pause there any more.
-    GoOn { moment: String },
 }
 
 /// The name of a record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Key {
     pub(crate) variant: u64,
     pub(crate) warehouse: u64,
@@ -77,7 +42,7 @@ impl fmt::Display for Key {
 }
 
 /// A request for a whole order.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct WholeOrder {
     pub(crate) id: String,
     pub(crate) order: String,
@@ -89,7 +54,7 @@ pub(crate) struct WholeOrder {
 }
 
 /// A line of a whole order.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Line {
     pub(crate) variant: u64,
     pub(crate) warehouses: Vec<u64>,
@@ -99,7 +64,7 @@ pub(crate) struct Line {
 }
 
 /// A request of the checkout that the manual advises.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Checkout {
     pub(crate) id: String,
     pub(crate) order: String,
@@ -110,7 +75,7 @@ pub(crate) struct Checkout {
 pub(crate) type Cart = BTreeMap<u64, u32>;
 
 /// A call of the checkout. `seconds` is the time until the cart expires.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Call {
     SetCart { cart: Cart, seconds: u32 },
     EmptyCart,
@@ -133,7 +98,7 @@ impl Call {
 }
 
 /// One change.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Part {
     pub(crate) key: Key,
     pub(crate) operation: String,
@@ -157,15 +122,8 @@ impl Part {
     }
 }
 
-/// The answer to a request.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Answer {
-    pub(crate) number: u64,
-    pub(crate) outcome: Outcome,
-}
-
 /// The outcome of a request.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// Done, with the records after it.
     Done { records: Vec<Levels> },
@@ -176,26 +134,11 @@ pub(crate) enum Outcome {
 }
 
 /// The levels of a record in an answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Levels {
     pub(crate) key: Key,
     pub(crate) version: u64,
     pub(crate) available: u64,
     pub(crate) locked: u64,
     pub(crate) reserved: u64,
-}
-
-impl Levels {
-    pub(super) fn of(record: &StockRecord) -> Self {
-        Self {
-            key: Key {
-                variant: record.key.variant_id.get(),
-                warehouse: record.key.warehouse_id.get(),
-            },
-            version: record.version,
-            available: record.levels.available(),
-            locked: record.levels.locked(),
-            reserved: record.levels.reserved(),
-        }
-    }
 }

@@ -39,7 +39,7 @@ const TOKEN_READ_TIMEOUT: Duration = Duration::from_secs(2);
 ///
 /// Resident records have an owner of their own, so that another shop's cache cannot stop sales.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub enum Purpose {
     Cache,
     /// Takes over waiting orders only if the database is where it was.
     Resident,
@@ -49,7 +49,7 @@ pub(crate) enum Purpose {
 
 /// One instance's claim to a Redis, on behalf of its database.
 #[derive(Debug)]
-pub struct Ownership {
+pub(crate) struct Ownership {
     store: Arc<Store>,
     purpose: Purpose,
     /// The token that Redis last accepted, or 0.

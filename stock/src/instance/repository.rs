@@ -8,7 +8,6 @@ use redlock::Redlock;
 
 use super::config::{Config, missing_redis_error};
 use crate::error_chain::chain;
-use crate::redis_owner::Ownership;
 use crate::repository::resident::ResidentConfig;
 use crate::repository::{Engine, Resident, StockRepository};
 use crate::settings::RepositoryKind;
@@ -43,10 +42,7 @@ impl UncachedRepository {
             (RepositoryKind::Resident, Some(address)) => {
                 let redlock = redlock.context("resident records need lock nodes")?;
                 let config = ResidentConfig {
-                    ownership: Some(Arc::new(Ownership::new(
-                        store.clone(),
-                        config.resident_purpose,
-                    ))),
+                    purpose: config.resident_purpose,
                     trusts_redis: config.trusts_redis,
                     lag: config.resident_lag,
                     ..ResidentConfig::new(address.clone())

@@ -63,7 +63,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::RequestId;
 use crate::engine::{Job, JobResult};
-use crate::redis_owner::Ownership;
+use crate::redis_owner::{Ownership, Purpose};
 use crate::repository::error::RepositoryError;
 use crate::store::Store;
 
@@ -77,8 +77,8 @@ const PING_NAME_TIMEOUT: Duration = Duration::from_millis(500);
 pub struct ResidentConfig {
     /// The Redis that takes the orders. It must not evict.
     pub redis: RedisResult<ConnectionInfo>,
-    /// Refuses a Redis that another database is using. By default there is no such check.
-    pub ownership: Option<Arc<Ownership>>,
+    /// Whose waiting orders the repository takes over. By default only those of its own database.
+    pub purpose: Purpose,
     /// Opens and releases records even if the database names another Redis, as the commands for
     /// repairs must. The default is false.
     pub trusts_redis: bool,
@@ -107,7 +107,7 @@ impl ResidentConfig {
         let (lag, retry_timeout) = (Duration::ZERO, Duration::from_secs(10));
         Self {
             redis: redis.into_connection_info(),
-            ownership: None,
+            purpose: Purpose::Resident,
             trusts_redis: false,
             backlog: 1_000_000,
             lag,
@@ -155,15 +155,12 @@ impl Resident {
         config: ResidentConfig,
     ) -> Result<Self, RepositoryError> {
         let redis = config.redis.map_err(redis::unavailable_error)?;
-        if config
-            .ownership
-            .as_deref()
-            .is_some_and(Ownership::takes_any_orders)
-        {
+        let ownership = Arc::new(Ownership::new(store.clone(), config.purpose));
+        if ownership.takes_any_orders() {
             ensure_orders_belong_to_database(&redis, &store).await?;
         }
         let names = RedisNames::new(&redis);
-        let redis = Arc::new(ResidentRedis::new(redis, config.ownership, config.backlog));
+        let redis = Arc::new(ResidentRedis::new(redis, Some(ownership), config.backlog));
         redis.pending_order_count().await?;
         journal::migrate_to_database(&redis, &store).await?;
         let (batcher_store, batcher_redis) = (store.clone(), redis.clone());

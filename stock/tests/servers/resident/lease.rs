@@ -108,6 +108,8 @@ async fn an_instance_that_stands_in_asks_for_the_lease_again_after_it_repeats_an
     .await;
 }
 
+/// Redis accepts the instance, because its database has the owner's token, like an old backup that
+/// was restored in place.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_instance_on_the_wrong_database_does_not_stand_in() {
     let (right, wrong) = tokio::join!(Backend::sqlite(), Backend::sqlite());
@@ -116,6 +118,15 @@ async fn an_instance_on_the_wrong_database_does_not_stand_in() {
     let key = records::make(&seller, 10).await;
     let (product, units) = (key.variant_id, records::quantity(10));
     wrong.store.create(product, key, units).await.unwrap();
+    // A first start stores the database's place. Without that, the next one would replace the
+    // token.
+    let elsewhere = RedisServer::start().await.unwrap();
+    let first = open_lagging(&wrong, &elsewhere).await;
+    first.close(PATIENCE).await.unwrap();
+    let read = "SELECT number FROM stock_facts WHERE name = 'redis_token'";
+    let token = right.run_sql(read).await[0].unwrap();
+    let copy = format!("UPDATE stock_facts SET number = {token} WHERE name = 'redis_token'");
+    wrong.run_sql(&copy).await;
     let locks = sim_locks();
     let _lease = locks.lock(LEASE).await.unwrap();
     let stray = open(&wrong, &redis, &locks).await;

@@ -127,9 +127,9 @@ impl Instance {
             #[cfg(feature = "service")]
             LockSource::InProcess | LockSource::Servers(_) => Some(locks.redlock.clone()),
         };
-        // While two database hosts accept writes, the store uses
-        // neither. A long-running service can wait until only one does, so it postpones the startup
-        // checks in `prepare_database`. A one-off command runs them now, and fails at once.
+        // While two database hosts accept writes, the store uses neither. A long-running service
+        // can wait for the operator, so it postpones the startup checks in
+        // `prepare_database`. A one-off command runs them now, and fails at once.
         let is_postponed = config.has_background_jobs && !store.has_chosen_host();
         if !is_postponed {
             prepare_database(config, &store).await?;

@@ -133,7 +133,7 @@ impl Store {
         &self.url
     }
 
-    /// False while two hosts take writes, because neither is in use then.
+    /// False while the instance waits for the operator to say which host to use.
     pub(crate) fn has_chosen_host(&self) -> bool {
         match &self.reads {
             Pool::MySql(server) => server.server_name().is_some(),

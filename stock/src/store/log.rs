@@ -119,8 +119,8 @@ impl Transaction {
         &mut self,
         entries: &'a [LogEntry],
     ) -> Vec<Statement<'a>> {
-        if let Some(entry) = entries.last() {
-            self.session.identify_commit_by(entry.into());
+        if !entries.is_empty() {
+            self.session.note_log_entry();
         }
         let statements = entries.chunks(MAX_ENTRIES_PER_INSERT).map(|entries| {
             let rows = Value::Tuples(entries.iter().map(entry_values).collect());

@@ -147,7 +147,8 @@ mod system {
         let both = format!("{former} and {present} both take writes");
         eventually_within(ELECTION, async || service.log().contains(&both)).await;
 
-        cluster::run(&cluster.servers[0], "SET GLOBAL read_only = ON").await;
+        cluster::demote(&cluster.servers[0]).await;
+        cluster::confirm(&cluster.servers[1]).await;
         eventually_within(ELECTION, async || add().await.status == 200).await;
     }
 

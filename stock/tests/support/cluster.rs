@@ -166,6 +166,16 @@ pub(crate) async fn follow(replica: &SqlServer, primary: &SqlServer) {
     run(replica, &statements).await;
 }
 
+/// Takes the manual's step that makes waiting instances use this server.
+pub(crate) async fn confirm(server: &SqlServer) {
+    run(server, &recipe("-- on the right host")).await;
+}
+
+/// Takes the manual's step for a server that must not take writes.
+pub(crate) async fn demote(server: &SqlServer) {
+    run(server, &recipe("-- on each wrong host")).await;
+}
+
 /// The URL of the service's user, with these hosts.
 pub(crate) fn url<'a>(servers: impl IntoIterator<Item = &'a SqlServer>) -> String {
     let hosts = servers.into_iter().map(|server| server.addr().to_string());

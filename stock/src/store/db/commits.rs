@@ -1,8 +1,6 @@
-//! Tracks what this process's transactions reveal about the database: which changes it has
-//! confirmed, whether commits finish, whether it has free space, and when it may have lost
-//! commits.
+//! Tracks what this process's transactions reveal about the database: whether commits finish,
+//! whether it has free space, and when it may have lost commits.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,38 +8,12 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-use crate::domain::log::LogEntry;
-use crate::domain::request::RequestId;
-
-/// How many commits are remembered. Replicas apply commits in order, so the last one would be
-/// enough. But the responses to simultaneous commits arrive in any order.
-pub(super) const MAX_RECENT_COMMITS: usize = 64;
-
 /// How long a successful commit counts as evidence that commits are finishing.
 const HEALTHY_STATUS_TTL: Duration = Duration::from_secs(60);
 
 /// How long a failed write counts as evidence that the disk is full. This is longer than the
 /// alert's delay, so that a single failed order raises the alert.
 const DISK_FULL_STATUS_TTL: Duration = Duration::from_secs(120);
-
-/// Identifies a log entry on any host. The request id distinguishes it from a different change that
-/// another host made to the same record.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::store) struct EntryId {
-    pub(super) stock_id: u64,
-    pub(super) version: u64,
-    pub(in crate::store) request_id: RequestId,
-}
-
-impl From<&LogEntry> for EntryId {
-    fn from(entry: &LogEntry) -> Self {
-        Self {
-            stock_id: entry.stock_id,
-            version: entry.version,
-            request_id: entry.request_id.clone(),
-        }
-    }
-}
 
 /// Tracks the commits of one store. Clones share the same state.
 #[derive(Debug, Clone, Default)]
@@ -55,8 +27,6 @@ struct SharedTracker {
 
 #[derive(Debug, Default)]
 struct TrackerState {
-    /// One log entry of each recent commit, the oldest first.
-    recent: VecDeque<EntryId>,
     health: CommitHealth,
     /// Whether a trial has shown that the database accepts writes, and it has rejected none since.
     is_known_writable: bool,
@@ -78,14 +48,9 @@ enum CommitHealth {
 }
 
 impl CommitTracker {
-    /// Records a successful commit, identified by one of its log entries.
-    pub(super) fn note_commit(&self, entry: EntryId) {
-        let mut state = self.0.state.lock();
-        if state.recent.len() == MAX_RECENT_COMMITS {
-            state.recent.pop_front();
-        }
-        state.recent.push_back(entry);
-        state.health = CommitHealth::Finished(Instant::now());
+    /// Records a successful commit that wrote a log entry.
+    pub(super) fn note_commit(&self) {
+        self.0.state.lock().health = CommitHealth::Finished(Instant::now());
     }
 
     /// Records that a transaction has been waiting a long time for a response. It may be waiting
@@ -108,13 +73,6 @@ impl CommitTracker {
         self.0.state.lock().is_known_writable = false;
     }
 
-    /// Returns the recent commits since the previous call.
-    pub(in crate::store) fn take_recent(&self) -> VecDeque<EntryId> {
-        std::mem::take(&mut self.0.state.lock().recent)
-    }
-}
-
-impl CommitTracker {
     /// Whether a trial commit is needed to find out if commits are finishing.
     pub(in crate::store) fn needs_trial_commit(&self) -> bool {
         match self.0.state.lock().health {
@@ -207,14 +165,6 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    fn entry(version: u64) -> EntryId {
-        EntryId {
-            stock_id: 1,
-            version,
-            request_id: RequestId::generate(),
-        }
-    }
-
     #[tokio::test(start_paused = true)]
     async fn a_trial_commit_is_due_a_minute_after_the_latest_trial_or_real_commit() {
         let commits = CommitTracker::default();
@@ -222,7 +172,7 @@ mod tests {
         commits.note_finished_trial();
         advance(59 * SECOND).await;
         assert!(!commits.needs_trial_commit());
-        commits.note_commit(entry(1));
+        commits.note_commit();
         advance(59 * SECOND).await;
         assert!(!commits.needs_trial_commit());
         advance(SECOND).await;
@@ -232,7 +182,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn after_a_slow_transaction_trial_commits_are_due_until_a_commit_finishes() {
         let commits = CommitTracker::default();
-        commits.note_commit(entry(1));
+        commits.note_commit();
         assert!(commits.wait_for_slow_transaction().now_or_never().is_none());
         commits.note_slow_transaction();
         assert!(commits.wait_for_slow_transaction().now_or_never().is_some());
@@ -240,7 +190,7 @@ mod tests {
         commits.note_hanging_trial();
         commits.note_slow_transaction();
         assert!(commits.needs_trial_commit() && commits.are_hanging());
-        commits.note_commit(entry(2));
+        commits.note_commit();
         assert!(!commits.needs_trial_commit() && !commits.are_hanging());
     }
 
@@ -257,15 +207,7 @@ mod tests {
         commits.note_finished_trial();
         assert!(!commits.is_disk_full());
         commits.note_disk_full();
-        commits.note_commit(entry(1));
+        commits.note_commit();
         assert!(!commits.is_disk_full());
-    }
-
-    #[test]
-    fn the_commit_tracker_keeps_only_the_latest_commits() {
-        let commits = CommitTracker::default();
-        (1..=100).for_each(|version| commits.note_commit(entry(version)));
-        let versions = commits.take_recent().into_iter().map(|it| it.version);
-        assert_eq!(Vec::from_iter(versions), Vec::from_iter(37..=100));
     }
 }

@@ -122,7 +122,7 @@ pub(super) async fn open(
         let hosts = HostFollower::open(url, store_options, data_loss.clone()).await?;
         (
             hosts.subscribe_to_chosen_host(),
-            hosts.monitor_and_switch_hosts(commits.clone()).boxed(),
+            hosts.monitor_and_switch_hosts().boxed(),
         )
     } else {
         let (mut connection, options) = connect_to_any_address(&url.options).await?;

@@ -20,7 +20,7 @@ use sqlx::pool::PoolConnection;
 use sqlx::sqlite::Sqlite;
 
 pub(in crate::store) use self::exchange::Response;
-use super::commits::{CommitTracker, EntryId};
+use super::commits::CommitTracker;
 use super::mysql::{Connections, FAIL_IF_READ_ONLY};
 use super::row::Row;
 use super::statement::{Sql, Statement, micros};
@@ -67,8 +67,7 @@ pub(in crate::store) struct Session {
     has_sent_statement: bool,
     is_reusable: bool,
     commits: CommitTracker,
-    /// A log entry that the transaction writes.
-    entry: Option<EntryId>,
+    writes_log_entry: bool,
 }
 
 impl Session {
@@ -92,7 +91,7 @@ impl Session {
             has_sent_statement: false,
             is_reusable: false,
             commits,
-            entry: None,
+            writes_log_entry: false,
         }
     }
 
@@ -261,10 +260,10 @@ impl Session {
             .await
     }
 
-    /// Remembers one of this transaction's log entries, so that its commit can be looked up on
-    /// another host.
-    pub(in crate::store) fn identify_commit_by(&mut self, entry: EntryId) {
-        self.entry = Some(entry);
+    /// Notes that this transaction writes a log entry. Only then does its commit show that commits
+    /// finish, and that the disk has space.
+    pub(in crate::store) fn note_log_entry(&mut self) {
+        self.writes_log_entry = true;
     }
 
     /// Ends the transaction that [`begin`](Self::begin) began.
@@ -289,11 +288,11 @@ impl Session {
             "COMMIT".to_owned()
         };
         let commits = self.commits.clone();
-        let entry = self.entry.take();
+        let writes_log_entry = self.writes_log_entry;
         self.end_transaction(text, DATABASE_RESPONSE_TIMEOUT)
             .await?;
-        if let Some(entry) = entry {
-            commits.note_commit(entry);
+        if writes_log_entry {
+            commits.note_commit();
         }
         Ok(())
     }

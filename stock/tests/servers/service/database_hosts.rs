@@ -3,10 +3,13 @@
 use std::time::Instant;
 
 use serde_json::json;
-use testkit::{Delivery, PATIENCE, Proxy, SqlServer, eventually};
+use stock::domain::operation::StockKey;
+use testkit::{PATIENCE, Proxy, SqlServer, eventually};
 
 use crate::support::backends::{migrated, open};
+use crate::support::cluster::{confirm, demote};
 use crate::support::program::Service;
+use crate::support::records::quantity;
 use crate::support::service::Client;
 
 const WRITABLE: &str = "stock_database_writable";
@@ -47,81 +50,85 @@ pub(super) async fn until_gauge(service: &Service, name: &str, value: u8) {
     .await;
 }
 
+/// Starts two servers that each have the shop's last unit. Both are writable after a restart.
+async fn servers_with_last_unit() -> (SqlServer, SqlServer) {
+    let server = async || {
+        let server = server().await;
+        let key = StockKey::new(1, 0).unwrap();
+        let store = open(&server.url("test")).await.unwrap();
+        let created = store.create(key.variant_id, key, quantity(1));
+        created.await.unwrap();
+        server
+    };
+    tokio::join!(server(), server())
+}
+
+async fn buy(service: &Service, id: &str) -> u16 {
+    let body = json!({"quantity": 1, "request_id": id});
+    service.client.change(1, "lock", body).await.status
+}
+
+/// Waits until the instance refuses the only writable host, and returns the log line that says so.
+async fn until_refused(service: &Service, server: &SqlServer) -> String {
+    let reason = format!("{} takes writes but may be outdated", server.addr());
+    service.logged(&reason, PATIENCE).await.unwrap()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_former_primary_does_not_sell_while_its_successor_is_read_only() {
-    let (former, successor) = tokio::join!(server(), server());
-    for server in [&former, &successor] {
-        let service = serve(&[server]).await;
-        Client::new(service.url()).make(1, 1).await;
-    }
+    let (former, successor) = servers_with_last_unit().await;
     set_read_only(&successor, "ON").await;
     let service = serve(&[&former, &successor]).await;
-    let client = Client::new(service.url());
-    let buy = async |id: &str| {
-        let body = json!({"quantity": 1, "request_id": id});
-        client.change(1, "lock", body).await.status
-    };
     former.kill().await.unwrap();
     set_read_only(&successor, "OFF").await;
-    eventually(async || buy("first").await == 200).await;
+    eventually(async || buy(&service, "first").await == 200).await;
     former.restart().await.unwrap();
     eventually(async || service.log().contains("a second host")).await;
 
     set_read_only(&successor, "ON").await;
-    eventually(async || {
-        assert_ne!(buy("second").await, 200, "the last unit is sold twice");
-        service.log().contains("only reading")
-    })
-    .await;
+    until_refused(&service, &former).await;
+    assert_eq!(buy(&service, "second").await, 503);
+    demote(&former).await;
+    eventually(async || service.log().contains("only reading")).await;
     set_read_only(&successor, "OFF").await;
-    eventually(async || buy("second").await == 409).await;
+    eventually(async || buy(&service, "second").await == 409).await;
 }
 
+/// The instance starts after the failover, so it has never used the outdated host.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_was_promoted_too_early_sells_after_the_primary_is_stopped() {
-    let (primary, replica) = tokio::join!(server(), server());
-    set_read_only(&replica, "ON").await;
-    let service = serve(&[&primary, &replica]).await;
-    set_read_only(&replica, "OFF").await;
-    eventually(async || service.log().contains("a second host")).await;
+async fn an_outdated_host_that_comes_up_first_after_a_power_cut_does_not_sell() {
+    let (outdated, primary) = servers_with_last_unit().await;
+    outdated.kill().await.unwrap();
+    let service = serve(&[&outdated, &primary]).await;
+    assert_eq!(buy(&service, "first").await, 200);
     primary.kill().await.unwrap();
     until_gauge(&service, &up(&primary), 0).await;
-    let client = Client::new(service.url());
-    let create = async || {
-        client
-            .put("/v1/stocks/1/0", json!({"product_id": 1, "stock": 1}))
-            .await
-    };
-    eventually(async || create().await.status < 300).await;
+    outdated.restart().await.unwrap();
+    until_gauge(&service, &up(&outdated), 1).await;
+    assert_eq!(buy(&service, "second").await, 503);
+    until_refused(&service, &outdated).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn once_the_outdated_host_is_stopped_the_first_advice_gets_the_sale_going() {
-    let (outdated, primary) = tokio::join!(server(), server());
-    for (variant, server) in (1..).zip([&outdated, &primary]) {
-        serve(&[server]).await.client.make(variant, 1).await;
-    }
-    let service = serve(&[&outdated, &primary]).await;
-    outdated.kill().await.unwrap();
-    let warning = service
-        .logged("were not found on this host", PATIENCE)
-        .await;
-    let warning = warning.unwrap();
-    let place = |advice| warning.find(advice).expect(advice);
-    assert!(
-        place("read-only for two seconds") < place("read_only = ON"),
-        "{warning}"
-    );
-    set_read_only(&primary, "ON").await;
-    until_gauge(&service, "stock_database_primaries", 0).await;
-    set_read_only(&primary, "OFF").await;
-    let buy = async || {
-        service
-            .client
-            .change(2, "lock", json!({"quantity": 1}))
-            .await
-    };
-    eventually(async || buy().await.status == 200).await;
+async fn after_a_promotion_by_a_restart_the_log_of_the_503_names_the_step_that_resumes_the_sale() {
+    let (primary, replica) = servers_with_last_unit().await;
+    set_read_only(&replica, "ON").await;
+    let service = serve(&[&primary, &replica]).await;
+    primary.kill().await.unwrap();
+    replica.restart().await.unwrap();
+    let error = until_refused(&service, &replica).await;
+    let step = "make it read-only for two seconds";
+    let place = |advice| error.find(advice).expect(advice);
+    assert!(place(step) < place("read_only = ON"), "{error}");
+    eventually(async || {
+        assert_eq!(buy(&service, "first").await, 503);
+        let names_step = |line: &str| line.contains("a request failed") && line.contains(step);
+        service.log().lines().any(names_step)
+    })
+    .await;
+
+    confirm(&replica).await;
+    eventually(async || buy(&service, "first").await == 200).await;
 }
 
 /// `read_only` does not stop root. The connections to the old primary stay open.
@@ -166,33 +173,6 @@ async fn an_administrator_does_not_migrate_a_read_only_server() {
             .unwrap()
             .is_empty()
     );
-}
-
-/// Other instances may still sell on such a primary.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_primary_that_rejects_an_instance_does_not_count_as_stopped() {
-    let (primary, replica) = tokio::join!(server(), server());
-    set_read_only(&replica, "ON").await;
-    let service = serve(&[&primary, &replica]).await;
-    set_read_only(&replica, "OFF").await;
-    eventually(async || service.log().contains("a second host")).await;
-    let lock_out = "ALTER USER clerk@'%' ACCOUNT LOCK";
-    primary.query("", lock_out).await.unwrap();
-    let sessions = "SELECT id FROM information_schema.processlist WHERE user = 'clerk'";
-    let sessions = primary.query("", sessions).await.unwrap();
-    for session in sessions.into_iter().flatten().flatten() {
-        // The session may have ended by itself.
-        let _ = primary.query("", &format!("KILL {session}")).await;
-    }
-    // The pauses between the rejected checks are 1, 2, 4 and 8 s. So the fourth one is past the
-    // grace.
-    let failed_checks = || service.log().matches("host cannot be used").count();
-    eventually(async || failed_checks() >= 5).await;
-    let record = json!({"product_id": 1, "stock": 1});
-    let created = Client::new(service.url())
-        .put("/v1/stocks/1/0", record)
-        .await;
-    assert!(created.status >= 500, "{}", created.status);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -253,27 +233,11 @@ async fn each_database_host_of_a_list_has_its_own_up_gauge() {
     until_gauge(&service, "stock_database_primaries", 2).await;
     set_read_only(&first, "ON").await;
     until_gauge(&service, "stock_database_primaries", 1).await;
+    confirm(&second).await;
     until_gauge(&service, WRITABLE, 1).await;
     first.kill().await.unwrap();
     until_gauge(&service, &up(&first), 0).await;
     until_gauge(&service, &up(&second), 1).await;
-}
-
-/// A group's new primary holds each read of a table until it has applied its backlog.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_database_host_is_used_even_if_its_health_check_hangs_reading_the_log() {
-    let server = server().await;
-    let swallow = |_, bytes: &mut Vec<u8>| {
-        let query = b"request_id FROM product_stock_logs ORDER BY id DESC";
-        if bytes.windows(query.len()).any(|found| found == query) {
-            bytes.clear();
-        }
-        Delivery::Whole
-    };
-    let proxy = Proxy::with_hook(server.addr(), swallow).await;
-    let url = format!("mysql://clerk@{0},{0}/test", proxy.addr());
-    let service = Service::start(&[("DATABASE_URL", &url)]).await;
-    service.client.make(1, 1).await;
 }
 
 /// The address is 127.0.0.1 in the notation of IPv6, because containers often lack `::1`.

@@ -47,7 +47,7 @@ impl HostCheckBackoff {
 }
 
 /// Whether the host responded with an error that will persist until an operator changes a setting.
-pub(super) fn is_permanent_rejection(error: &StoreError) -> bool {
+fn is_permanent_rejection(error: &StoreError) -> bool {
     match error {
         StoreError::Unavailable(error) => match &**error {
             // Count `InvalidData` as a rejection, because rustls reports a failed TLS handshake

@@ -5,7 +5,6 @@
 //! up on the new host.
 
 mod choice;
-mod host;
 mod monitor;
 mod report;
 
@@ -18,13 +17,12 @@ use metrics::gauge;
 use sqlx::mysql::MySqlConnectOptions;
 use tokio::sync::watch;
 
-use self::choice::{DistrustReason, HostChoice, HostChooser};
-use self::host::CheckResult;
+use self::choice::{HostChoice, HostChooser, WaitReason};
 use self::monitor::HostMonitor;
 use super::ChosenHostPools;
 use super::connect::AccessMode;
 use super::pool::HostPools;
-use crate::store::db::commits::{CommitTracker, DataLossSignal};
+use crate::store::db::commits::DataLossSignal;
 use crate::store::db::url::{MySqlUrl, host_label};
 use crate::store::{StoreError, StoreOptions};
 
@@ -32,9 +30,9 @@ use crate::store::{StoreError, StoreOptions};
 const DEMOTE_ADVICE: &str = "run `SET GLOBAL read_only = ON` there. Stop it instead if it is a \
     semi-synchronous primary, where that statement would hang";
 
-/// Tells the operator how to make instances trust a host.
-const TRUST_HOST_ADVICE: &str = "stop any replication on this host, and make it read-only for two seconds; \
-    any changes that it lacks will be lost";
+/// Tells the operator how to make instances use a host.
+const CONFIRM_ADVICE: &str = "stop any replication on it, and then make it read-only for two \
+    seconds or restart the instances";
 
 /// Monitors the hosts of a URL, and publishes the pools of the chosen one.
 pub(super) struct HostFollower {
@@ -54,11 +52,8 @@ impl HostFollower {
         let hosts = url.connect_options_per_host();
         let monitor = |(host, options)| HostMonitor::new(host, options);
         let mut monitors: Vec<_> = hosts.iter().cloned().enumerate().map(monitor).collect();
-        let reports = join_all(monitors.iter_mut().map(|monitor| monitor.check(&[]))).await;
-        let checks = reports.iter().cloned();
-        let chooser = HostChooser::new(
-            checks.map(|report| report.map_or(CheckResult::Failed, CheckResult::Responded)),
-        );
+        let reports = join_all(monitors.iter_mut().map(HostMonitor::check)).await;
+        let chooser = HostChooser::new(reports.iter().cloned().map(Result::ok));
         let Some(choice) = chooser.choice() else {
             let error = reports.into_iter().find_map(Result::err);
             return Err(
@@ -83,39 +78,32 @@ impl HostFollower {
     }
 
     /// Runs until the task is aborted. A silent host does not delay the checks of the others.
-    pub(super) async fn monitor_and_switch_hosts(mut self, commits: CommitTracker) {
+    pub(super) async fn monitor_and_switch_hosts(mut self) {
         let monitors = std::mem::take(&mut self.monitors).into_iter();
-        let checks =
-            monitors.map(|monitor| monitor.check_after_pause(self.chooser.entries_to_look_for()));
-        let mut checks: FuturesUnordered<_> = checks.collect();
+        let mut checks: FuturesUnordered<_> =
+            monitors.map(HostMonitor::check_after_pause).collect();
         while let Some((monitor, check)) = checks.next().await {
             let before = self.chooser.choice().cloned();
-            let known = self.chooser.distrusted_writers();
-            self.chooser.note_commits(commits.take_recent());
+            let known = self.chooser.second_writers();
             self.chooser.note_check(monitor.host, check);
-            self.report_distrusted_writers(&known);
             self.switch_if_changed(before.as_ref());
-            checks.push(monitor.check_after_pause(self.chooser.entries_to_look_for()));
+            self.report_second_writers(&known);
+            checks.push(monitor.check_after_pause());
         }
     }
 
-    /// Updates `stock_database_primaries`, and logs why each distrusted writable host is not used.
-    /// Reasons in `known` are not logged again.
-    fn report_distrusted_writers(&self, known: &[(usize, DistrustReason)]) {
+    /// Updates `stock_database_primaries`, and warns of each host that takes writes next to the
+    /// writer, unless it is in `known`.
+    fn report_second_writers(&self, known: &[usize]) {
         let primaries = u32::try_from(self.chooser.primary_count()).unwrap_or(u32::MAX);
         gauge!("stock_database_primaries").set(primaries);
-        let distrusted = self.chooser.distrusted_writers().into_iter();
-        let is_tie = matches!(self.chooser.choice(), Some(HostChoice::Neither(_)));
-        for (host, reason) in distrusted.filter(|reason| !known.contains(reason)) {
-            // A tie has a message of its own.
-            if is_tie && reason == DistrustReason::OtherHostMayWrite {
-                continue;
-            }
+        let second_writers = self.chooser.second_writers().into_iter();
+        for host in second_writers.filter(|host| !known.contains(host)) {
             tracing::warn!(
                 host = host_label(&self.pools.hosts[host]),
-                reason = %reason,
-                "a second host takes writes, but this instance will not use it. {}",
-                distrusted_host_advice(primaries)
+                "a second host takes writes, so the next outage of the primary will stop the \
+                 sale. If this host is a replica or is outdated, {DEMOTE_ADVICE}. To use this \
+                 host instead, stop the primary. Once this host has every order, {CONFIRM_ADVICE}"
             );
         }
     }
@@ -160,12 +148,8 @@ impl PoolFactory {
             HostChoice::Reader { host, status } => {
                 (&self.hosts[*host], status, AccessMode::ReadOnly)
             }
-            HostChoice::Neither(hosts) => {
-                let [first, second] = hosts.map(|host| host_label(&self.hosts[host]));
-                let reason = format!(
-                    "{first} and {second} both take writes, so this instance will use neither; \
-                     find out which one is the replica or is outdated, and {DEMOTE_ADVICE}"
-                );
+            HostChoice::Waiting(reason) => {
+                let reason = self.explain(*reason);
                 tracing::error!("{reason}");
                 return Err(unavailable_error(reason));
             }
@@ -188,25 +172,34 @@ impl PoolFactory {
             &self.data_loss,
         ))
     }
+
+    /// Says why no host is used, and what the operator must do.
+    fn explain(&self, reason: WaitReason) -> String {
+        let label = |host: usize| host_label(&self.hosts[host]);
+        match reason {
+            WaitReason::TwoWriters(hosts) => {
+                let [first, second] = hosts.map(label);
+                format!(
+                    "{first} and {second} both take writes, so this instance will use neither. \
+                     Find out which one is the replica or is outdated, and {DEMOTE_ADVICE}. To \
+                     use the other host, {CONFIRM_ADVICE}"
+                )
+            }
+            // The host may well be the true primary, so the advice does not start with demoting it.
+            WaitReason::MayBeOutdated(host) => format!(
+                "{} takes writes but may be outdated, so this instance will not use it. If it has \
+                 the latest orders, or the host that had them is lost, {CONFIRM_ADVICE}. \
+                 Otherwise {DEMOTE_ADVICE}. Then bring the primary back",
+                label(host)
+            ),
+            WaitReason::NoWriter => "no database host takes writes; make the one with the latest \
+                orders writable"
+                .to_owned(),
+        }
+    }
 }
 
 fn unavailable_error(reason: String) -> StoreError {
     // Wrap the text in `InvalidArgument`, because only this sqlx error shows its text unchanged.
     StoreError::Unavailable(Arc::new(sqlx::Error::InvalidArgument(reason)))
-}
-
-/// Returns advice about a distrusted host, given how many hosts take writes. If it is the only one,
-/// it may well be the true primary, so the advice does not start with demoting it.
-fn distrusted_host_advice(primaries: u32) -> String {
-    if primaries > 1 {
-        format!(
-            "If this host is a replica or is outdated, {DEMOTE_ADVICE}. To use this host instead, stop \
-             the other one. Then {TRUST_HOST_ADVICE}"
-        )
-    } else {
-        format!(
-            "If the other host is lost, or you stopped it because it is outdated, {TRUST_HOST_ADVICE}. \
-             Otherwise restart the primary. If this host is a replica or is outdated, {DEMOTE_ADVICE}"
-        )
-    }
 }

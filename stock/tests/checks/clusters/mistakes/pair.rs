@@ -4,10 +4,7 @@ use testkit::documents::Document;
 use testkit::{SqlServer, eventually_within};
 use tokio::process::Command;
 
-use crate::support::cluster::{self, Cluster, ELECTION, Kind, recipe, returns_rows, run};
-
-/// A user of MySQL without the optional grant.
-const PLAIN_USER: &str = "plain";
+use crate::support::cluster::{self, Cluster, ELECTION, Kind, returns_rows, run};
 
 const UUID_FILE: &str = "/var/lib/mysql/auto.cnf";
 
@@ -24,7 +21,7 @@ pub(super) enum Replication {
 }
 
 pub(super) struct Pair {
-    pub(super) product: Product,
+    product: Product,
     replication: Replication,
     servers: Vec<SqlServer>,
 }
@@ -46,40 +43,27 @@ impl Pair {
             servers,
         };
         if product == Product::MySql {
-            pair.create_users().await;
+            pair.create_user().await;
         }
         pair.open_primary().await;
-        let url = pair
-            .url(false)
-            .replace(&format!("{},", pair.servers[0].addr()), "");
+        let url = cluster::url([&pair.servers[1]]);
         let can_log_in = async || crate::support::backends::open(&url).await.is_ok();
         eventually_within(ELECTION, can_log_in).await;
         pair
     }
 
-    async fn create_users(&self) {
+    async fn create_user(&self) {
         let deploying = Document::read("stock/docs/deploying.md");
         let documented = &deploying.in_language("sql").next().unwrap().text;
-        let (_, user) = documented.split_once(';').unwrap();
         for server in &self.servers {
             run(server, "RESET BINARY LOGS AND GTIDS").await;
         }
-        for statements in [
-            documented,
-            &recipe("-- optional"),
-            &user.replace("stock@", &format!("{PLAIN_USER}@")),
-        ] {
-            run(&self.servers[0], statements).await;
-        }
+        run(&self.servers[0], documented).await;
     }
 
-    /// The URL with both hosts. On MariaDB, the documented user needs no further grant.
-    pub(super) fn url(&self, has_grant: bool) -> String {
-        let url = cluster::url(&self.servers);
-        if has_grant || self.product == Product::MariaDb {
-            return url;
-        }
-        url.replace("//stock:", &format!("//{PLAIN_USER}:"))
+    /// The URL with both hosts.
+    pub(super) fn url(&self) -> String {
+        cluster::url(&self.servers)
     }
 
     pub(super) fn primary(&self) -> Member<'_> {

@@ -4,14 +4,12 @@ use std::time::{Duration, Instant};
 
 use metrics::gauge;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
-use tokio::time::timeout;
 
-use super::host::CheckResult;
+use super::choice::Check;
 use super::report::HostReport;
 use crate::error_chain::chain;
 use crate::store::StoreError;
-use crate::store::db::commits::EntryId;
-use crate::store::db::mysql::backoff::{HostCheckBackoff, is_permanent_rejection};
+use crate::store::db::mysql::backoff::HostCheckBackoff;
 use crate::store::db::mysql::check_server;
 use crate::store::db::mysql::connect::connect_outside_pools;
 use crate::store::db::mysql::status::Role;
@@ -24,17 +22,10 @@ const HOST_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// A host that takes longer than this to respond to a check counts as silent.
 const HOST_CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// A host that is silent for this long counts as stopped. Until then, other instances may still use
-/// it.
-const SILENCE_UNTIL_ASSUMED_STOPPED: Duration = Duration::from_secs(5);
-
 /// Checks one host over a dedicated connection. A server restart breaks that connection, so
 /// restarts are always noticed.
 pub(super) struct HostMonitor {
     pub(super) host: usize,
-    /// When the host stopped responding altogether. An error counts as a response, because a host
-    /// that rejects this instance may still serve others.
-    silent_since: Option<Instant>,
     options: MySqlConnectOptions,
     connection: Option<MySqlConnection>,
     is_failing: bool,
@@ -45,7 +36,6 @@ impl HostMonitor {
     pub(super) fn new(host: usize, options: MySqlConnectOptions) -> Self {
         Self {
             host,
-            silent_since: None,
             options,
             connection: None,
             is_failing: false,
@@ -53,30 +43,20 @@ impl HostMonitor {
         }
     }
 
-    /// Checks the host after a pause, and looks for these entries in its log.
-    pub(super) async fn check_after_pause(mut self, wanted: Vec<EntryId>) -> (Self, CheckResult) {
+    pub(super) async fn check_after_pause(mut self) -> (Self, Check) {
         tokio::time::sleep(self.backoff.pause()).await;
-        let report = self.check(&wanted).await;
-        let mut silent_since = self.silent_since.iter();
-        let check = match report {
-            Ok(report) => CheckResult::Responded(report),
-            Err(_)
-                if silent_since.any(|since| since.elapsed() >= SILENCE_UNTIL_ASSUMED_STOPPED) =>
-            {
-                CheckResult::Stopped
-            }
-            Err(_) => CheckResult::Failed,
+        let began = Instant::now();
+        let report = self.check().await.ok();
+        let check = Check {
+            began,
+            ended: Instant::now(),
+            report,
         };
         (self, check)
     }
 
-    pub(super) async fn check(&mut self, wanted: &[EntryId]) -> Result<HostReport, StoreError> {
-        let began = Instant::now();
-        let report = self.fetch_report(wanted).await;
-        let is_silent = report
-            .as_ref()
-            .is_err_and(|error| !is_server_response(error));
-        self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(began));
+    pub(super) async fn check(&mut self) -> Result<HostReport, StoreError> {
+        let report = self.fetch_report().await;
         let host = host_label(&self.options);
         self.backoff.note_result(report.as_ref().err());
         // Log the first failure. Log later ones only if the host rejects us, as in a failed TLS
@@ -95,7 +75,7 @@ impl HostMonitor {
         report
     }
 
-    async fn fetch_report(&mut self, wanted: &[EntryId]) -> Result<HostReport, StoreError> {
+    async fn fetch_report(&mut self) -> Result<HostReport, StoreError> {
         let mut connection = if let Some(connection) = self.connection.take() {
             connection
         } else {
@@ -103,41 +83,8 @@ impl HostMonitor {
             check_server(&mut connection).await?;
             connection
         };
-        let mut report = with_timeout(
-            HOST_CHECK_TIMEOUT,
-            HostReport::read_without_log(&mut connection),
-        )
-        .await?;
-        let read = timeout(HOST_CHECK_TIMEOUT, report.read_log(&mut connection, wanted));
-        let Ok(read) = read.await else {
-            // The host has either just frozen, or only its log is slow, as on a group's new
-            // primary. Ask again to tell which.
-            return self.fetch_report_without_log().await;
-        };
-        read?;
+        let report = with_timeout(HOST_CHECK_TIMEOUT, HostReport::read(&mut connection)).await?;
         self.connection = Some(connection);
         Ok(report)
-    }
-
-    async fn fetch_report_without_log(&mut self) -> Result<HostReport, StoreError> {
-        let connected = with_timeout(HOST_CHECK_TIMEOUT, async {
-            Ok(connect_outside_pools(&self.options).await)
-        });
-        let mut connection = connected.await??;
-        let report = with_timeout(
-            HOST_CHECK_TIMEOUT,
-            HostReport::read_without_log(&mut connection),
-        )
-        .await?;
-        self.connection = Some(connection);
-        Ok(report)
-    }
-}
-
-/// Whether `error` was sent by a running server, such as "too many connections".
-fn is_server_response(error: &StoreError) -> bool {
-    match error {
-        StoreError::Unavailable(driver) if driver.as_database_error().is_some() => true,
-        error => is_permanent_rejection(error),
     }
 }

@@ -1,219 +1,208 @@
-//! A seeded test of the choice of hosts. `TEST_SEED` repeats a run.
+//! A seeded test of the choice of hosts, with two instances. `TEST_SEED` repeats a run.
 //!
-//! Random events come first, and `world` judges each move of the instance. Then the operator
-//! repairs the servers, and follows one of the manual's procedures. After that, the instance must
-//! sell on the right host.
+//! Random events come first, and `world` judges each sale. Then the operator repairs the servers,
+//! and follows one of the manual's procedures. After that, both instances must sell on the primary.
 
+mod instance;
 mod server;
 mod world;
 
-use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
 
-use self::server::Server;
-use self::world::World;
+use self::server::Kind;
+use self::world::{Event, Pace, World};
 
-const RUNS: usize = 2_000;
-
-/// Something that happens to one host.
-#[derive(Debug, Clone, Copy)]
-enum Event {
-    Check,
-    /// Time passes.
-    Settle,
-    Replicate,
-    /// The instance sells, on the host that it has chosen.
-    Sale,
-    /// Another client changes the stock here.
-    OtherSale,
-    Stop,
-    StartReadOnly,
-    StartWritable,
-    /// The host is rebuilt from a snapshot of the primary's disk, and starts writable.
-    StartAsCopy,
-    MakeReadOnly,
-    MakeWritable,
-    Detach,
-    FollowPrimary,
-}
+const SEEDS: u64 = 2_000;
 
 /// The events with their weights.
-const EVENTS: [(Event, u32); 13] = [
-    (Event::Check, 16),
-    (Event::Settle, 3),
-    (Event::Replicate, 3),
-    (Event::Sale, 4),
-    (Event::OtherSale, 2),
-    (Event::Stop, 2),
+const EVENTS: [(Event, u32); 14] = [
+    (Event::Checks, 8),
+    (Event::Settle, 2),
+    (Event::StartInstance, 1),
+    (Event::Cut, 2),
+    (Event::Reconnect, 2),
+    (Event::Stop, 3),
+    (Event::Freeze, 1),
+    (Event::Thaw, 2),
     (Event::StartReadOnly, 2),
-    (Event::StartWritable, 1),
+    (Event::StartWritable, 2),
     (Event::StartAsCopy, 1),
     (Event::MakeReadOnly, 2),
-    (Event::MakeWritable, 4),
-    (Event::Detach, 2),
-    (Event::FollowPrimary, 1),
+    (Event::MakeWritable, 5),
+    (Event::DeclarePrimary, 1),
 ];
 
-/// A way in which the primary ends, or goes on.
+/// One of the two hosts of a procedure.
 #[derive(Debug, Clone, Copy)]
-enum Procedure {
-    /// The primary fails, and the replica is promoted. It may lack the latest changes.
-    Failover,
-    /// The primary is made read-only, and the replica is promoted when it has all changes.
-    Switchover,
-    /// The replica is made writable, and then the primary read-only.
-    EarlySwitchover,
-    /// The replica is promoted with all changes, and then the primary is stopped.
-    EarlyFailover,
-    /// The replica is left writable, and the primary restarts.
-    ForgottenReplica,
-    /// The same with a replica that was detached before a sale.
-    DetachedReplica,
+enum On {
+    Primary,
+    Replica,
 }
 
-const PROCEDURES: [Procedure; 6] = [
-    Procedure::Failover,
-    Procedure::Switchover,
-    Procedure::EarlySwitchover,
-    Procedure::EarlyFailover,
-    Procedure::ForgottenReplica,
-    Procedure::DetachedReplica,
-];
+type Procedure = &'static [(Event, On)];
+
+/// After each of these, the instances must sell without a further step.
+const CLEAN_PROCEDURES: [Procedure; 6] = {
+    use Event::{Freeze, MakeReadOnly, MakeWritable, Settle, StartWritable, Stop, Thaw};
+    use On::{Primary, Replica};
+    [
+        &[(MakeReadOnly, Primary), (MakeWritable, Replica)],
+        &[(Stop, Primary), (MakeWritable, Replica)],
+        &[
+            (Freeze, Primary),
+            (MakeWritable, Replica),
+            (Settle, Primary),
+            (Thaw, Primary),
+        ],
+        &[(Stop, Primary), (StartWritable, Primary)],
+        &[(MakeWritable, Replica)],
+        // The replica is silent for a while during the outage, but keeps its process.
+        &[
+            (Stop, Primary),
+            (Settle, Primary),
+            (Freeze, Replica),
+            (Settle, Replica),
+            (Thaw, Replica),
+            (MakeWritable, Replica),
+        ],
+    ]
+};
+
+/// After each of these, the instances must wait for the operator.
+const DOUBTFUL_PROCEDURES: [Procedure; 4] = {
+    use Event::{Cut, DeclarePrimary, MakeWritable, Reconnect, Settle, StartWritable, Stop};
+    use On::{Primary, Replica};
+    [
+        // An early promotion, and one while an instance cannot reach the replica.
+        &[
+            (MakeWritable, Replica),
+            (Settle, Replica),
+            (Stop, Primary),
+            (DeclarePrimary, Replica),
+        ],
+        &[
+            (Cut, Replica),
+            (MakeWritable, Replica),
+            (Settle, Replica),
+            (Stop, Primary),
+            (Reconnect, Replica),
+            (DeclarePrimary, Replica),
+        ],
+        // A promotion that restarts the server.
+        &[
+            (Stop, Primary),
+            (StartWritable, Replica),
+            (DeclarePrimary, Replica),
+        ],
+        // The primary returns next to a writable replica.
+        &[
+            (MakeWritable, Replica),
+            (Settle, Replica),
+            (StartWritable, Primary),
+        ],
+    ]
+};
 
 impl World {
-    fn undergo(&mut self, event: Event, host: usize) {
-        self.story.push(format!("{event:?} {host}"));
-        let server = &mut self.servers[host];
-        match event {
-            Event::Check => self.check(host),
-            Event::Settle => self.settle(),
-            Event::Replicate => self.replicate(host),
-            Event::Sale => self.sell(),
-            Event::OtherSale if server.takes_writes() => drop(self.commit_on(host)),
-            Event::Stop => self.stop(host),
-            Event::StartReadOnly => self.start(host, true),
-            Event::StartWritable => self.start(host, false),
-            Event::StartAsCopy if host != self.primary => self.start_as_copy(host),
-            Event::MakeReadOnly => server.is_read_only = true,
-            Event::MakeWritable => server.is_read_only = false,
-            Event::Detach => server.source = None,
-            Event::FollowPrimary if host != self.primary => server.source = Some(self.primary),
-            Event::OtherSale | Event::StartAsCopy | Event::FollowPrimary => {}
+    fn undergo_random_events(&mut self) {
+        for _ in 0..self.rng.random_range(0..60) {
+            let (event, _) = EVENTS.choose_weighted(&mut self.rng, |it| it.1).unwrap();
+            let host = self.rng.random_range(self.hosts());
+            self.undergo(*event, host);
         }
     }
 
-    /// Makes all hosts read-only, and then the instance's primary the only writable one, with the
-    /// others as its replicas.
+    /// Repairs the network, and gets every server running.
     fn repair(&mut self) {
-        for host in 0..self.servers.len() {
-            self.undergo(Event::StartReadOnly, host);
-        }
-        self.settle();
-        let primary = self.primary;
-        let log = self.servers[primary].log.clone();
-        self.servers.fill(Server::replica_of(primary, log.clone()));
-        self.servers[primary] = Server::primary(log);
-        self.settle();
-        self.assert_selling_on(Some(primary));
-    }
-
-    fn follow(&mut self, procedure: Procedure, rng: &mut StdRng) {
-        use Event::{Detach, MakeReadOnly, MakeWritable, Replicate, Sale, Settle, Stop};
-        let old = self.primary;
-        let new = (old + rng.random_range(1..self.servers.len())) % self.servers.len();
-        let (events, expected): (&[(Event, usize)], _) = match procedure {
-            Procedure::Failover => (
-                &[(Sale, old), (Stop, old), (Detach, new), (MakeWritable, new)],
-                Some(new),
-            ),
-            Procedure::Switchover => (
-                &[
-                    (Sale, old),
-                    (MakeReadOnly, old),
-                    (Replicate, new),
-                    (Detach, new),
-                    (MakeWritable, new),
-                ],
-                Some(new),
-            ),
-            Procedure::EarlySwitchover => (
-                &[
-                    (MakeWritable, new),
-                    (Settle, new),
-                    (Sale, old),
-                    (MakeReadOnly, old),
-                ],
-                Some(new),
-            ),
-            Procedure::EarlyFailover => (
-                &[
-                    (Sale, old),
-                    (Replicate, new),
-                    (Detach, new),
-                    (MakeWritable, new),
-                    (Settle, new),
-                    (Stop, old),
-                ],
-                self.has_grant.then_some(new),
-            ),
-            Procedure::ForgottenReplica => (
-                &[
-                    (MakeWritable, new),
-                    (Settle, new),
-                    (Sale, old),
-                    (Replicate, new),
-                    (Stop, old),
-                ],
-                None,
-            ),
-            Procedure::DetachedReplica => (
-                &[
-                    (Detach, new),
-                    (MakeWritable, new),
-                    (Settle, new),
-                    (Sale, old),
-                    (Stop, old),
-                ],
-                None,
-            ),
-        };
-        self.story.push(format!("{procedure:?}"));
-        for &(event, host) in events {
-            self.undergo(event, host);
-            for _ in 0..rng.random_range(0..4) {
-                self.undergo(Event::Check, rng.random_range(0..self.servers.len()));
+        for host in self.hosts() {
+            self.undergo(Event::Reconnect, host);
+            self.undergo(Event::Thaw, host);
+            if !self.is_running(host) {
+                self.undergo(Event::StartReadOnly, host);
             }
         }
-        self.settle();
-        self.assert_selling_on(expected);
-        if expected.is_none() {
-            self.undergo(Event::StartReadOnly, old);
-            self.settle();
-            self.assert_selling_on(None);
-            self.undergo(MakeWritable, old);
-            self.settle();
-            self.assert_selling_on(Some(old));
-        }
     }
 
-    #[track_caller]
-    fn assert_selling_on(&self, host: Option<usize>) {
-        assert_eq!(self.selling_on(), host, "{:#?}", self.story);
+    /// Takes the manual's steps for instances that wait.
+    fn confirm_primary(&mut self) {
+        let primary = self.primary;
+        for other in self.hosts().filter(|host| *host != primary) {
+            self.undergo(Event::MakeReadOnly, other);
+        }
+        if self.rng.random() {
+            self.undergo(Event::MakeReadOnly, primary);
+            self.undergo(Event::Settle, primary);
+            self.undergo(Event::MakeWritable, primary);
+        } else {
+            self.undergo(Event::MakeWritable, primary);
+            self.restart_all_instances();
+        }
+        self.assert_both_settle_on(Some(primary));
+    }
+
+    fn follow_one_of(&mut self, procedures: &[Procedure]) {
+        let primary = self.primary;
+        let count = self.hosts().len();
+        let replica = (primary + self.rng.random_range(1..count)) % count;
+        for &(event, on) in *procedures.choose(&mut self.rng).unwrap() {
+            let host = match on {
+                On::Primary => primary,
+                On::Replica => replica,
+            };
+            self.undergo(Event::Checks, host);
+            self.undergo(event, host);
+        }
+    }
+}
+
+/// Runs a story in one world for each seed.
+fn simulate(seeds: u64, kind: Kind, pace: Pace, story: impl Fn(&mut World)) {
+    let first = testkit::seed();
+    for seed in (0..seeds).map(|run| first.wrapping_add(run)) {
+        let mut world = World::new(kind, pace, StdRng::seed_from_u64(seed));
+        world.undergo_random_events();
+        world.repair();
+        story(&mut world);
+        assert_eq!(world.failure(), None, "TEST_SEED={seed}");
+    }
+}
+
+fn recover_and_fail_over(world: &mut World) {
+    world.confirm_primary();
+    if world.rng.random_ratio(2, 3) {
+        world.follow_one_of(&CLEAN_PROCEDURES);
+        world.assert_both_settle_on(Some(world.primary));
+    } else {
+        world.follow_one_of(&DOUBTFUL_PROCEDURES);
+        world.assert_both_settle_on(None);
+        world.confirm_primary();
     }
 }
 
 #[test]
-fn random_failovers_move_writes_to_promoted_replicas_not_to_ones_left_writable() {
-    let mut rng = testkit::seeded_rng();
-    for _ in 0..RUNS {
-        let hosts = rng.random_range(2..=3);
-        let mut world = World::new(hosts, rng.random_bool(0.75));
-        for _ in 0..rng.random_range(0..80) {
-            let (event, _) = EVENTS.choose_weighted(&mut rng, |it| it.1).unwrap();
-            world.undergo(*event, rng.random_range(0..hosts));
-        }
-        world.repair();
-        world.follow(*PROCEDURES.choose(&mut rng).unwrap(), &mut rng);
-    }
+fn an_instance_sells_on_a_wrong_host_only_if_it_started_while_no_other_was_writable() {
+    simulate(SEEDS, Kind::Replicas, Pace::Observed, recover_and_fail_over);
+}
+
+#[test]
+fn at_any_pace_the_only_further_way_to_a_wrong_host_is_a_promotion_that_an_instance_missed() {
+    simulate(SEEDS, Kind::Replicas, Pace::Any, recover_and_fail_over);
+}
+
+#[test]
+fn instances_follow_the_elections_of_a_group_without_an_operator() {
+    simulate(SEEDS / 10, Kind::Group, Pace::Any, |world| {
+        world.undergo(Event::MakeWritable, world.primary);
+        world.assert_both_settle_on(Some(world.primary));
+    });
+}
+
+#[test]
+fn instances_return_to_the_first_galera_node_without_an_operator() {
+    simulate(SEEDS / 10, Kind::Galera, Pace::Any, |world| {
+        world.undergo(Event::MakeWritable, 0);
+        world.assert_both_settle_on(Some(0));
+    });
 }

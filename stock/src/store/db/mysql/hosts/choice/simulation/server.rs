@@ -1,98 +1,60 @@
-//! A database server with one record, as far as the choice of hosts can see it.
+//! A database server, as far as the choice of hosts can see it.
 
-use crate::domain::request::RequestId;
-use crate::store::db::commits::EntryId;
-use crate::store::db::mysql::hosts::report::{HostReport, LogReport, Replication};
+use crate::store::db::mysql::hosts::report::HostReport;
 use crate::store::db::mysql::status::{Role, ServerStatus};
 
-/// How a server presents itself. A repair does not change that.
+/// What the servers form.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// A primary and its replicas. Nothing stops two of them from taking writes.
+    Replicas,
+    /// Only the elected member takes writes.
+    Group,
+    /// Every synced node takes writes, and all are equally right.
+    Galera,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum State {
+    Running,
+    Frozen,
+    Stopped,
+}
+
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Identity {
+pub(super) struct Server {
+    pub(super) kind: Kind,
+    pub(super) state: State,
+    /// On Galera, whether the node is synced.
+    pub(super) is_writable: bool,
     /// A copy has the name of its original.
     pub(super) name: usize,
     /// Each start gets a new number.
     pub(super) process: usize,
 }
 
-#[derive(Debug, Clone)]
-pub(super) struct Server {
-    pub(super) is_up: bool,
-    pub(super) is_read_only: bool,
-    /// The server whose changes it applies.
-    pub(super) source: Option<usize>,
-    pub(super) log: Vec<EntryId>,
-}
-
 impl Server {
-    pub(super) fn primary(log: Vec<EntryId>) -> Self {
-        Self {
-            is_up: true,
-            is_read_only: false,
-            source: None,
-            log,
-        }
-    }
-
-    pub(super) fn replica_of(source: usize, log: Vec<EntryId>) -> Self {
-        Self {
-            is_read_only: true,
-            source: Some(source),
-            ..Self::primary(log)
-        }
-    }
-
     pub(super) fn takes_writes(&self) -> bool {
-        self.is_up && !self.is_read_only
-    }
-
-    /// Commits a change under a number that no other change has.
-    pub(super) fn commit(&mut self, request: usize) -> EntryId {
-        let entry = EntryId {
-            stock_id: 1,
-            version: self.log.len() as u64,
-            request_id: RequestId::new_unchecked(request.to_string()),
-        };
-        self.log.push(entry.clone());
-        entry
-    }
-
-    /// Applies the changes of its source. A change of its own under the same version ends the
-    /// replication.
-    pub(super) fn apply(&mut self, source: &[EntryId]) {
-        if source.starts_with(&self.log) {
-            self.log = source.to_vec();
-        } else if !self.log.starts_with(source) {
-            self.source = None;
-        }
+        self.state == State::Running && self.is_writable
     }
 
     /// Its response to a check.
-    pub(super) fn report(&self, id: Identity, wanted: &[EntryId], has_grant: bool) -> HostReport {
-        let found = wanted.iter().take_while(|entry| self.log.contains(entry));
-        let found = Vec::from_iter(found.cloned());
+    pub(super) fn report(&self) -> HostReport {
+        let is_galera = self.kind == Kind::Galera;
+        let role = match (self.is_writable, is_galera) {
+            (true, _) => Role::Writer,
+            (false, true) => Role::NotSynced,
+            (false, false) => Role::ReadOnly,
+        };
         HostReport {
             status: ServerStatus {
-                role: if self.is_read_only {
-                    Role::ReadOnly
-                } else {
-                    Role::Writer
-                },
-                name: id.name.to_string(),
-                group: None,
-                is_galera: false,
+                role,
+                name: if is_galera { 0 } else { self.name }.to_string(),
+                group: (self.kind == Kind::Group).then(|| "group".to_owned()),
+                is_galera,
                 is_donor: false,
             },
-            process: Some(id.process.to_string()),
-            replication: match self.source {
-                _ if self.is_read_only || !has_grant => Replication::Unknown,
-                Some(_) => Replication::Running,
-                None => Replication::Stopped,
-            },
-            log: Some(LogReport {
-                newest: self.log.last().cloned(),
-                is_incomplete: found.len() < wanted.len(),
-                found,
-            }),
+            process: (!is_galera).then(|| self.process.to_string()),
         }
     }
 }

@@ -72,7 +72,8 @@ pub(super) struct World {
     /// For each instance and host.
     excuses: [Vec<Option<Excuse>>; 2],
     now: Instant,
-    story: Vec<(Event, usize)>,
+    /// Each event with its host, and with the instance that it affects if it affects only one.
+    story: Vec<(Event, usize, usize)>,
     failure: Option<String>,
 }
 
@@ -115,8 +116,8 @@ impl World {
     }
 
     pub(super) fn undergo(&mut self, event: Event, host: usize) {
-        self.story.push((event, host));
         let instance = self.rng.random_range(INSTANCES);
+        self.story.push((event, host, instance));
         let server = &mut self.servers[host];
         match (event, server.state) {
             (Event::Checks, _) => self.step_some_checks(),
@@ -149,7 +150,7 @@ impl World {
 
     pub(super) fn restart_all_instances(&mut self) {
         for instance in INSTANCES {
-            self.story.push((Event::StartInstance, instance));
+            self.story.push((Event::StartInstance, 0, instance));
             self.restart_instance(instance);
         }
     }

@@ -5,7 +5,8 @@ use std::path::Path;
 use std::process::{Command, Output};
 use std::time::Instant;
 
-use testkit::documents::{Document, UNSET_SETTINGS, all, root};
+use testkit::UNSET_SETTINGS;
+use testkit::documents::{Document, all, root};
 
 /// The beginnings of commands that are not run, each with the reason.
 const LEFT_OUT: [(&str, &str); 24] = [

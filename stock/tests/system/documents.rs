@@ -46,7 +46,6 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
 /// The service runs beside the next commands. The demo is shortened. `curl` ignores the user's
 /// settings and proxies.
 const STOCK: &str = r#"
-trap 'kill $(jobs -p) 2>/dev/null' EXIT
 curl() { command curl --disable --noproxy '*' "$@"; }
 stock() {
   case $1 in

@@ -6,9 +6,9 @@ mod links;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 pub use self::generated::{assert_current, commands, flag_cells, flags, table};
+use crate::shell::{Shell, is_like};
 
 /// The beginnings of commands that [`Document::run`] leaves out, each with the test that runs them.
 const ELSEWHERE: [(&str, &str); 4] = [
@@ -20,9 +20,6 @@ const ELSEWHERE: [(&str, &str); 4] = [
         "stock/tests/containers/compose.rs",
     ),
 ];
-
-/// A bash command that removes the user's own settings, so that no test reaches the user's servers.
-pub const UNSET_SETTINGS: &str = "unset ${!DATABASE_@} ${!REDIS_@} ${!REDLOCK_@} ${!STOCK_@}";
 
 /// A Markdown file.
 #[derive(Debug)]
@@ -139,46 +136,19 @@ impl Document {
     ///
     /// # Panics
     ///
-    /// If a command fails, prints something else, or does not end within two minutes.
+    /// If a command fails, or prints something else.
     pub fn run(&self, before: &str, here: &[(&str, &str)]) {
-        let steps: Vec<_> = self.in_language("console").flat_map(Block::steps).collect();
-        let steps: Vec<_> = steps.iter().filter(|step| step.is_for_us()).collect();
-        let mut script = format!("{UNSET_SETTINGS}\n{before}");
-        for step in &steps {
-            script += &format!(
-                "\nprintf '\\0'\n{}\nprintf '\\0%s' $?\n",
-                translated(&step.command, here)
-            );
-        }
-        let folder = crate::folder::Folder::create().expect("a folder");
-        let mut shell = Command::new("timeout");
-        shell
-            .args(["120", "bash", "-c", &script])
-            .current_dir(folder.path())
-            .stdin(Stdio::null());
-        let output = shell
-            .stderr(Stdio::inherit())
-            .output()
-            .expect("bash and timeout are there");
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        let mut said = said.split('\0').skip(1);
-        for Step { command, answer } in steps {
-            let (answered, status) = (
-                said.next().unwrap_or_default(),
-                said.next().unwrap_or("none, it did not end"),
-            );
-            println!("$ {command}\n{answered}");
-            assert_eq!(
-                status.trim(),
-                "0",
-                "the status of `{command}` in {}",
-                self.path.display()
-            );
-            let answer = translated(answer, here);
-            let is_shown = !answer.is_empty();
+        let mut shell = Shell::start(before);
+        let steps = self.in_language("console").flat_map(Block::steps);
+        for Step { command, answer } in steps.filter(Step::is_for_us) {
+            let outcome = shell.run(&translated(&command, here));
+            println!("$ {command}\n{}{}", outcome.out, outcome.errors);
+            let page = self.path.display();
+            assert_eq!(outcome.status, Some(0), "`{command}` in {page}");
+            let answer = translated(&answer, here);
             assert!(
-                !is_shown || is_like(answered.trim(), answer.trim()),
-                "`{command}` does not answer\n{answer}"
+                answer.is_empty() || is_like(outcome.out.trim(), answer.trim()),
+                "`{command}` in {page} does not answer\n{answer}"
             );
         }
     }
@@ -268,30 +238,4 @@ fn translated(text: &str, here: &[(&str, &str)]) -> String {
     here.iter().fold(text.to_owned(), |text, (theirs, ours)| {
         text.replace(theirs, ours)
     })
-}
-
-/// Whether a text is as expected. In `expected`, `…` stands for any text.
-fn is_like(text: &str, expected: &str) -> bool {
-    let Some((start, others)) = expected.split_once('…') else {
-        return text == expected;
-    };
-    let Some(rest) = text.strip_prefix(start) else {
-        return false;
-    };
-    (0..=rest.len()).any(|place| rest.get(place..).is_some_and(|rest| is_like(rest, others)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_like;
-
-    #[test]
-    fn an_ellipsis_in_documented_command_output_matches_any_text() {
-        for expected in ["abcabc", "…", "a…c", "…bc", "ab…", "a…ca…"] {
-            assert!(is_like("abcabc", expected), "{expected}");
-        }
-        for expected in ["", "abc", "b…", "…b", "a…x…c"] {
-            assert!(!is_like("abcabc", expected), "{expected}");
-        }
-    }
 }

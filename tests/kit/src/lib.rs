@@ -28,6 +28,7 @@ mod reaper;
 mod redis;
 mod resp;
 mod seed;
+mod shell;
 mod silent_host;
 mod sql;
 mod stock;
@@ -48,6 +49,7 @@ pub use redis::{
 };
 pub use resp::{Reply, cli};
 pub use seed::{seed, seeded_rng};
+pub use shell::{Outcome, Shell, UNSET_SETTINGS, is_like};
 pub use silent_host::SilentHost;
 pub use sql::{Row, SqlBuilder, SqlDatabase, SqlServer, shared_mysql9, shared_sql};
 pub use stock::StockServer;

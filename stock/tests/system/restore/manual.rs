@@ -7,7 +7,8 @@ use sqlx::sqlite::{SqliteConnectOptions, SqliteRow};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, Row as _};
 use tempfile::TempDir;
 use testkit::SqlServer;
-use testkit::documents::{Document, UNSET_SETTINGS};
+use testkit::UNSET_SETTINGS;
+use testkit::documents::Document;
 use tokio::process::Command;
 
 use crate::support::cluster;

@@ -3,8 +3,8 @@
 //! In `copy`, `database`, `feed` and `repository`, an attribute turns a check into tests. Their
 //! names end with the tier and the setup, such as
 //! `a_transfer_between_warehouses_is_atomic_and_idempotent::servers::row_lock`. The checks in
-//! `clusters` have their tiers inside. Those in the other files take arguments, and the tests of
-//! the tiers call them.
+//! `clusters` have their tiers inside, and those in `transcripts` are text. Those in the other
+//! files take arguments, and the tests of the tiers call them.
 
 #[cfg(feature = "long-tests")]
 mod clusters;
@@ -26,3 +26,4 @@ pub(crate) mod repository;
 mod shared_database;
 #[cfg(feature = "server-tests")]
 mod stuck_keys;
+mod transcripts;

@@ -45,3 +45,4 @@ pub(crate) mod settled;
 pub(crate) mod shop;
 #[cfg(feature = "server-tests")]
 pub(crate) mod traffic;
+pub(crate) mod transcript;

@@ -13,7 +13,7 @@ pub(crate) const SHORT: &str = "\
     & not test(/^servers::(nodes|cli)::lost_keys::/) \
     & not test(/^servers::forwarding::/) \
     & not test(/::program::demo::/) \
-    & not test(/^standalone::program::files::\\w+::/) \
+    & not test(/^standalone::program::files::\\w+::|::transcripts::imports::/) \
     & not test(/::(seeded|checkout|cache::owners|expiry::effort)::/) \
     & not test(/::(crontab|order_model)::|::the_documented_shell_examples_/) \
     & not test(/::an_import_of_a_large_file_|_respond_alike_to_random_requests$/)";
@@ -44,7 +44,7 @@ pub(crate) const SHORT_TARGETS: &[&str] = &[
 ];
 
 /// The slow suite: tests that take long, and that few changes can break.
-const SLOW: [&str; 16] = [
+const SLOW: [&str; 17] = [
     // They test the chaos checks and the benches, and not the product.
     "package(=chaos) & test(/::planted::|^system::program::/)",
     "test(/^system::bench::/)",
@@ -64,6 +64,7 @@ const SLOW: [&str; 16] = [
     // The other suites run these on MariaDB. The checks of the SQL statements run on MySQL for
     // each change.
     "test(/^checks::(clusters|repository)::(.*::)?containers::/)",
+    "test(/^checks::transcripts::.*::containers::(redlock|resident)$/)",
     "package(=stock) & test(/^containers::(migrations|scenarios)::/)",
     "test(/^timed::containers::/)",
     // When a slow writer keeps its role. The long suite runs one hand-over, as a chaos scenario.

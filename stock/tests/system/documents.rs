@@ -38,6 +38,7 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("stock/docs/library.md", "rust,no_run", "doc tests"),
     ("stock/docs/maintenance.md", "sh", "restore.rs"),
     ("stock/docs/maintenance.md", "sql", "retention.rs"),
+    ("tests/README.md", "text", "checks/transcripts.rs"),
     (PAIR_MANUAL, "ini", "checks/clusters.rs"),
     (PAIR_MANUAL, "sh", "checks/clusters/rebuild.rs"),
     (PAIR_MANUAL, "sql", "checks/clusters.rs"),

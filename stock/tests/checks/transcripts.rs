@@ -37,7 +37,10 @@ macro_rules! transcripts {
 }
 
 transcripts! {
-    http: [records] on {
+    http: [
+        baskets, customers, expired_orders, feed, holds, late_payments, operations, orders,
+        records, retries, skus, warehouses,
+    ] on {
         standalone: [row_lock = Sqlite + RowLock, redlock = Sqlite + Redlock],
         #[cfg(feature = "server-tests")]
         servers: [
@@ -49,9 +52,25 @@ transcripts! {
     }
 }
 
+transcripts! {
+    commands: [backups, invalid_requests, settings, usage] on {
+        standalone: [sqlite = Sqlite + Redlock],
+    }
+}
+
+transcripts! {
+    imports: [advice, basics, counts, deliveries, names, numbers, products, repeated_lists, systems] on {
+        standalone: [sqlite = Sqlite + Redlock],
+    }
+}
+
 #[test]
 fn every_transcript_has_its_tests() {
-    for (folder, listed) in [("http", http::FILES)] {
+    for (folder, listed) in [
+        ("http", http::FILES),
+        ("commands", commands::FILES),
+        ("imports", imports::FILES),
+    ] {
         let files = std::fs::read_dir(format!("tests/checks/transcripts/{folder}")).unwrap();
         let files = files.map(|file| file.unwrap().file_name().into_string().unwrap());
         let listed = listed.iter().map(|name| format!("{name}.txt"));

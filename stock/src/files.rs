@@ -1,4 +1,4 @@
-//! Stock in CSV files, for `stock import` and `stock export`.
+//! Reads and writes stock as CSV files, for `stock import` and `stock export`.
 //!
 //! `read` turns a file into rows, and `import` applies the rows to the inventory. `export` writes a
 //! file.

@@ -80,5 +80,4 @@ pub mod store {
     pub use crate::store::pruning::PruningPage;
     pub use crate::store::records::RowLockWait;
     pub use crate::store::transaction::Transaction;
-    pub use crate::store::{MAX_PAGE, PageSize};
 }

@@ -53,8 +53,6 @@ pub use self::order::{LockOrder, MoveOrder, Order};
 pub use self::order_status::{LineStatus, OrderStatus};
 pub use self::order_totals::OrderTotals;
 pub use self::requests::EarlierAnswer;
-pub use crate::domain::hold::ExpiredLine;
-pub use crate::settings::RepositoryKind;
 
 use self::feed::Feed;
 use self::health::HealthCache;

@@ -88,7 +88,7 @@ mod cache;
 #[cfg(feature = "service")]
 #[doc(hidden)]
 pub mod cli;
-pub mod domain;
+mod domain;
 mod engine;
 mod error_chain;
 mod expiry;
@@ -102,46 +102,49 @@ mod instance;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub mod internals;
-pub mod inventory;
+mod inventory;
 mod metrics;
 #[cfg(feature = "service")]
 mod pinned_tls;
 mod redis;
-pub mod redis_address;
+mod redis_address;
 mod redis_owner;
 mod repository;
 #[cfg(feature = "service")]
 mod service;
 mod settings;
-pub mod store;
+mod store;
 mod timing;
 
 #[doc(no_inline)]
 pub use redlock::Redlock;
 
-#[doc(inline)]
 pub use self::{
-    domain::code::{self, Code},
+    domain::code::Code,
     domain::hold::{ExpiredLine, Expiry, Held, Hold, HoldState},
     domain::levels::StockLevels,
     domain::log::{LogEntry, LoggedEntry},
-    domain::note::{InvalidText, Note, Reason, Reference},
+    domain::note::{InvalidText, MAX_REASON, MAX_REFERENCE, Note, Reason, Reference},
     domain::operation::{
-        Id, InvalidId, InvalidOperation, InvalidQuantity, InvalidStockKey, Operation, Quantity,
-        StockKey,
+        Id, InvalidId, InvalidOperation, InvalidQuantity, InvalidStockKey, MAX_INTEGER, Operation,
+        Quantity, StockKey,
     },
     domain::record::StockRecord,
-    domain::request::{Change, ExpiresIn, InvalidRequest, OrderId, Request, RequestId},
-    domain::sku::{InvalidSku, Sku, WithSku},
+    domain::request::{
+        Change, ExpiresIn, InvalidRequest, MAX_CHANGES, MAX_EXPIRES_IN, MAX_ID, MAX_ORDER_RECORDS,
+        MAX_WAREHOUSES, OrderId, Request, RequestId,
+    },
+    domain::sku::{InvalidSku, MAX_SKU, Sku, WithSku},
     domain::unit_of_work::Answer,
     inventory::{
         Adjustment, Basket, Call, ChangePage, Created, EarlierAnswer, Error, Inventory,
-        InventoryBuilder, Line, LineStatus, LockOrder, MoveOrder, NewRecord, Order, OrderStatus,
-        OrderTotals, RecordName, RepositoryKind, Selection,
+        InventoryBuilder, Line, LineStatus, LockOrder, MAX_NEW_RECORDS, MoveOrder, NewRecord,
+        Order, OrderStatus, OrderTotals, RecordName, Selection,
     },
     redis_address::RedisAddress,
+    settings::RepositoryKind,
     store::feed::ChangeCursor,
-    store::{Page, PageSize},
+    store::{MAX_PAGE, Page, PageSize},
 };
 
 /// Runs the example of the README.

@@ -1,8 +1,7 @@
-//! The pages in which the database returns lists.
-
-// The rest of this module is internal. It has records, their log and the holds of orders, on MySQL,
-// MariaDB or SQLite. The store reads and writes rows in transactions. The rules for changes are
-// elsewhere. One statement reads or writes any number of rows.
+//! Stores records, their log and the holds of orders in MySQL, MariaDB or SQLite.
+//!
+//! The store reads and writes rows in transactions, any number of them in one statement. The rules
+//! for changes are in `domain`.
 
 #![allow(
     clippy::missing_errors_doc,

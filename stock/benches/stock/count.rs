@@ -1,7 +1,7 @@
 //! Compares the stock with the responses after each turn: no request may be lost or applied twice.
 
 use anyhow::{Context, ensure};
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use stock::internals::store;
 
 use crate::database::{Database, PLENTY};

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 use sqlx::{Connection, MySqlConnection, Row};
-use stock::domain::operation::MAX_INTEGER;
 use stock::internals::store::MySqlUrl;
 use stock::internals::store::{self, DatabaseUrl, Store};
-use stock::{Inventory, NewRecord, RecordName};
+use stock::{Inventory, MAX_INTEGER, NewRecord, RecordName};
 use testkit::SqlServer;
 
 /// Units of a new record: more than any turn can sell.

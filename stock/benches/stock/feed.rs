@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use serde::Deserialize;
-use stock::domain::request::RequestId;
+use stock::RequestId;
 use testkit::measure::Times;
 use tokio::task::JoinSet;
 

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
-use stock::domain::request::RequestId;
+use stock::RequestId;
 use testkit::measure::Usage;
 use tokio::task::JoinSet;
 use tokio::time::sleep_until;

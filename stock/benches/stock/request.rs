@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use stock::domain::request::RequestId;
+use stock::RequestId;
 
 use crate::plan::Plan;
 use crate::scene::Asks;

@@ -83,7 +83,6 @@ codes! {
     StoreError 500 "store_error" "the database rejected the statement",
     Overloaded 503 "overloaded" "too many requests are in progress",
     LockContended 503 "lock_contended" "another program holds the lock",
-    LocksUnavailable 503 "locks_unavailable" "too few lock nodes are responding to form a quorum",
     LeaseLost 503 "lease_lost" "the lease ended before the commit, so nothing was changed",
     StaleFence 503 "stale_fence" "the record has a larger fencing token than the lease, so nothing was changed",
     StoreUnavailable 503 "store_unavailable" "the database is not responding, so nothing was changed",

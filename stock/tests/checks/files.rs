@@ -7,7 +7,7 @@ use proptest::strategy::{Strategy as _, Union, ValueTree as _};
 use proptest::string::string_regex;
 use proptest::test_runner::TestRunner;
 use serde_json::json;
-use stock::domain::sku::Sku;
+use stock::Sku;
 
 use crate::support::files::{Shop, counted, levels};
 

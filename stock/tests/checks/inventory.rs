@@ -1,10 +1,9 @@
 //! Checks of an `Inventory` that hold with every kind of repository behind it.
 
-use stock::domain::operation::{Id, Operation};
-use stock::domain::request::{Change, OrderId, Request};
 use stock::internals::instance::instance_of;
-use stock::store::PageSize;
-use stock::{Inventory, NewRecord, RecordName, Selection};
+use stock::{
+    Change, Id, Inventory, NewRecord, Operation, OrderId, PageSize, RecordName, Request, Selection,
+};
 
 use crate::support::records::{lock, quantity, reconciled_audit};
 

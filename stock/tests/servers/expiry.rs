@@ -8,9 +8,8 @@ mod obstacles;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, OrderId};
 use stock::internals::repository::StockRepository;
+use stock::{Change, Operation, OrderId, StockKey};
 use testkit::{RedisServer, eventually};
 
 use crate::support::backends::{Backend, migrated, sim_locks};

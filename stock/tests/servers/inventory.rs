@@ -4,10 +4,7 @@ use std::time::Duration;
 
 use stock::internals::cache;
 use stock::internals::instance::instance_of;
-use stock::inventory::RepositoryKind;
-use stock::redis_address::RedisAddress;
-use stock::store::PageSize;
-use stock::{Inventory, NewRecord, RecordName, Selection};
+use stock::{Inventory, NewRecord, PageSize, RecordName, RedisAddress, RepositoryKind, Selection};
 use testkit::{Mode, PATIENCE, Port, RedisServer, eventually};
 
 use crate::checks::inventory::{a_refusal_names_its_line, the_largest_ids_stay_exact};
@@ -159,10 +156,7 @@ async fn a_sku_retired_by_a_concurrent_rename_is_not_given_to_another_variant() 
         commit
     );
     assert_eq!(created.unwrap().key.variant_id, owner);
-    assert_eq!(
-        renamed.unwrap_err().code(),
-        stock::code::Code::AlreadyExists
-    );
+    assert_eq!(renamed.unwrap_err().code(), stock::Code::AlreadyExists);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
-use stock::RecordName;
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::Change;
 use stock::internals::cache::{Cached, Settings};
 use stock::internals::domain::{OrderLine, OrderRequest, Verb};
 use stock::internals::instance::instance_of;
 use stock::internals::repository::{Level, Read, StockRepository};
+use stock::{Change, Operation, RecordName, StockKey};
 use testkit::{PATIENCE, eventually};
 
 use crate::support::backends::Backend;

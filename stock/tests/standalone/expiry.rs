@@ -3,13 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::domain::operation::Operation;
-use stock::domain::request::{Change, Request, RequestId};
 use stock::internals::expiry::ExpiryReport;
 use stock::internals::instance::{Instance, Mode};
 use stock::internals::repository::StockRepository;
 use stock::internals::settings::Settings;
-use stock::store::PageSize;
+use stock::{Change, Operation, PageSize, Request, RequestId};
 use testkit::{PATIENCE, eventually};
 
 use crate::support::backends::{Backend, sim_locks};

@@ -7,10 +7,8 @@ mod rejections;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::domain::request::Request;
 use stock::internals::instance::instance_of;
-use stock::inventory::RepositoryKind;
-use stock::{Inventory, PageSize, Selection};
+use stock::{Inventory, PageSize, RepositoryKind, Request, Selection};
 use testkit::eventually;
 
 use crate::support::backends::{Backend, sim_locks};

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use stock::store::PageSize;
-use stock::{Inventory, Line};
+use stock::{Inventory, Line, PageSize};
 use tempfile::TempDir;
 
 use crate::support::records::levels_of;

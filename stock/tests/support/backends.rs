@@ -9,7 +9,7 @@ use std::time::Duration;
 use redlock::{Redlock, RestartGuard, SimNode};
 use sqlx::sqlite::{SqliteConnection, SqliteRow};
 use sqlx::{AssertSqlSafe, Connection, Row};
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use stock::internals::repository::{Engine, StockRepository};
 use stock::internals::settings::DEFAULT_LEASE_TTL;
 use stock::internals::store::{self, DatabaseUrl, Locking, Store, StoreError, StoreOptions};

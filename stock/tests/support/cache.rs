@@ -5,16 +5,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use metrics_exporter_prometheus::PrometheusHandle;
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::record::StockRecord;
-use stock::domain::request::Change;
 use stock::internals::cache::{Cached, Settings};
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::{
     BoxFuture, Engine, Job, JobResult, Level, Read, StockRepository,
 };
 use stock::internals::store::Store;
-use stock::redis_address::RedisAddress;
+use stock::{Change, Operation, RedisAddress, StockKey, StockRecord};
 use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, eventually};
 use tokio::sync::Semaphore;
 

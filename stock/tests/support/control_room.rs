@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::Value;
-use stock::domain::request::RequestId;
+use stock::RequestId;
 use stock::internals::instance::{Instance, Mode};
 use stock::internals::service::Service;
 use stock::internals::settings::Settings;

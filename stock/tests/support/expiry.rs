@@ -3,11 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, OrderId};
 use stock::internals::expiry::HoldExpiry;
 use stock::internals::repository::StockRepository;
-use stock::store::{MAX_PAGE, PageSize};
+use stock::{Change, MAX_PAGE, Operation, OrderId, PageSize, StockKey};
 use testkit::eventually;
 
 use crate::support::backends::Backend;
@@ -51,7 +49,7 @@ pub(crate) fn fast_expiry(repository: Arc<dyn StockRepository>) -> HoldExpiry {
 /// they have expired.
 #[cfg(feature = "server-tests")]
 pub(crate) async fn expired_holds(backend: &Backend, keys: &[StockKey], each: usize) {
-    use stock::domain::request::Request;
+    use stock::Request;
 
     use crate::support::records::lock;
 

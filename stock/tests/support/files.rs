@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::process::Stdio;
 
-use stock::inventory::{Inventory, Selection};
-use stock::store::PageSize;
+use stock::{Inventory, PageSize, Selection};
 use tempfile::TempDir;
 use tokio::process::Child;
 

@@ -7,11 +7,9 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use stock::domain::operation::{Operation, Quantity, StockKey};
-use stock::domain::request::{Change, RequestId};
 use stock::internals::domain::{Changeset, RowWrite};
 use stock::internals::store::{self, StoreOptions, Transaction};
-use stock::inventory::RepositoryKind;
+use stock::{Change, Operation, Quantity, RepositoryKind, RequestId, StockKey};
 
 use crate::support::backends::Backend;
 use crate::support::changes::{add, after, changes};

@@ -1,11 +1,11 @@
 //! Records, requests and ids for tests, and the audit of a record.
 
-use stock::domain::operation::{Id, Operation, Quantity, StockKey};
-use stock::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId};
-use stock::domain::unit_of_work::Answer;
 use stock::internals::domain::{Audit, OrderLine, Verb};
 use stock::internals::repository::StockRepository;
 use stock::internals::store::{self, Store};
+use stock::{
+    Answer, Change, ExpiresIn, Id, Operation, OrderId, Quantity, Request, RequestId, StockKey,
+};
 
 /// Reads a record and its log, which must agree.
 pub(crate) async fn reconciled_audit(store: &Store, key: StockKey) -> Audit {

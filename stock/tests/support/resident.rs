@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use redlock::Redlock;
-use stock::domain::operation::StockKey;
 use stock::internals::repository::Resident;
 use stock::internals::repository::ResidentConfig;
-use stock::inventory::RepositoryKind;
+use stock::{RepositoryKind, StockKey};
 use testkit::{RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, sim_locks};

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use reqwest::{Method, RequestBuilder, Response};
 use serde_json::{Value, json};
-use stock::domain::request::RequestId;
+use stock::RequestId;
 use stock::internals::instance::{Instance, Mode};
 use stock::internals::service::{BoundListener, Service};
 use stock::internals::settings::{ServiceSettings, Settings, Tokens};

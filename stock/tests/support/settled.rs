@@ -4,13 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::domain::operation::StockKey;
-use stock::domain::record::StockRecord;
-use stock::domain::request::Request;
-use stock::domain::unit_of_work::Answer;
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::{BoxFuture, Job, JobResult, Resident, StockRepository};
 use stock::internals::store::Store;
+use stock::{Answer, Request, StockKey, StockRecord};
 
 #[derive(Debug)]
 pub(crate) struct Settled(pub(crate) Arc<Resident>);

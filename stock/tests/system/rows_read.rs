@@ -5,11 +5,10 @@ mod tables;
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
-use stock::Selection;
 use stock::internals::expiry::HoldExpiry;
 use stock::internals::instance::{Instance, Mode, inventory_owning, list_without_timeout};
 use stock::internals::settings::Settings;
-use stock::store::PageSize;
+use stock::{PageSize, Selection};
 
 use self::tables::Tables;
 use crate::support::own_process::own_process;

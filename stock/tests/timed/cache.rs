@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use stock::domain::operation::{Id, StockKey};
 use stock::internals::cache::Settings;
 use stock::internals::domain::Rejection;
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::StockRepository;
+use stock::{Id, StockKey};
 use testkit::{RedisServer, eventually};
 
 use crate::support::backends::Backend;

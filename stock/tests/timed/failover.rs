@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stock::domain::operation::{Id, StockKey};
+use stock::{Id, StockKey};
 use testkit::{Proxy, RedisServer, SqlServer, eventually_within};
 
 use crate::servers::store::server_settings::both;

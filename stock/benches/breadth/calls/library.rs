@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use stock::store::MAX_PAGE;
-use stock::{Inventory, PageSize, Selection};
+use stock::{Inventory, MAX_PAGE, PageSize, Selection};
 
 use super::{Call, Interface, Step};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use testkit::{RedisServer, SqlServer, eventually_within};
 
 use crate::support::backends::open;

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use macro_rules_attribute::apply;
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, RequestId};
 use stock::internals::domain::{Changed, Changeset, RowWrite};
+use stock::{Change, Operation, RequestId, StockKey};
 use testkit::PATIENCE;
 
 use super::on_every_database;

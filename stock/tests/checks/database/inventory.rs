@@ -4,10 +4,10 @@ use std::collections::HashSet;
 
 use futures_util::future::join_all;
 use macro_rules_attribute::apply;
-use stock::domain::operation::Operation;
-use stock::domain::request::{Change, OrderId, Request};
-use stock::store::PageSize;
-use stock::{Error, Inventory, NewRecord, RecordName, Selection};
+use stock::{
+    Change, Error, Inventory, NewRecord, Operation, OrderId, PageSize, RecordName, Request,
+    Selection,
+};
 
 use super::on_every_database;
 use crate::checks::inventory::{a_refusal_names_its_line, the_largest_ids_stay_exact};

@@ -12,7 +12,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use stock::internals::expiry::HoldExpiry;
 use testkit::eventually;
 

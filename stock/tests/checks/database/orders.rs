@@ -8,8 +8,7 @@ use serde_json::{Value, json};
 use stock::internals::domain::{OrderRequest, Verb};
 use stock::internals::expiry::HoldExpiry;
 use stock::internals::store::PruningPage;
-use stock::store::PageSize;
-use stock::{Inventory, Line, NewRecord, RecordName};
+use stock::{Inventory, Line, NewRecord, PageSize, RecordName};
 use testkit::eventually;
 
 use super::on_every_database;

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use macro_rules_attribute::apply;
-use stock::inventory::{Error, Line};
-use stock::{Inventory, RecordName};
+use stock::{Error, Inventory, Line, RecordName};
 
 use super::on_every_database;
 use crate::support::backends::Backend;

@@ -5,12 +5,10 @@ use std::cell::Cell;
 use std::time::{Duration, SystemTime};
 
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
-use stock::domain::operation::StockKey;
-use stock::domain::request::OrderId;
-use stock::domain::unit_of_work::Answer;
 use stock::internals::domain::{OrderLine, OrderRequest, Verb};
 use stock::internals::repository::RepositoryError;
 use stock::internals::store::PruningPage;
+use stock::{Answer, OrderId, StockKey};
 use testkit::eventually;
 
 use super::on_every_database;

@@ -1,10 +1,9 @@
 //! Records in large requests and in lists, and records that Redis has.
 
 use macro_rules_attribute::apply;
-use stock::domain::operation::{Id, MAX_INTEGER, Operation, StockKey};
-use stock::domain::request::{Change, Request, RequestId};
 use stock::internals::repository::StockRepository;
-use stock::internals::store::{Creation, PageSize};
+use stock::internals::store::Creation;
+use stock::{Change, Id, MAX_INTEGER, Operation, PageSize, Request, RequestId, StockKey};
 
 use super::on_every_database;
 use crate::support::backends::{Backend, sim_locks};

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use macro_rules_attribute::apply;
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, OrderId, Request, RequestId};
 use stock::internals::domain::UnitOfWork;
 use stock::internals::store::PruningPage;
-use stock::internals::store::{self, PageSize};
+use stock::internals::store::{self};
+use stock::{Change, Operation, OrderId, PageSize, Request, RequestId, StockKey};
 
 use super::on_every_database;
 use crate::support::backends::Backend;

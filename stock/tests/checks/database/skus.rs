@@ -2,9 +2,7 @@
 
 use futures_util::future::join_all;
 use macro_rules_attribute::apply;
-use stock::code::Code;
-use stock::store::PageSize;
-use stock::{Inventory, NewRecord, RecordName, Selection};
+use stock::{Code, Inventory, NewRecord, PageSize, RecordName, Selection};
 
 use super::on_every_database;
 use crate::support::backends::Backend;

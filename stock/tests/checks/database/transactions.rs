@@ -1,11 +1,10 @@
 //! Transactions write all or nothing, and never on the basis of an old read.
 
 use macro_rules_attribute::apply;
-use stock::domain::operation::Operation;
-use stock::domain::request::{Change, OrderId, Request, RequestId};
 use stock::internals::domain::{RowWrite, StockRow, UnitOfWork};
 use stock::internals::repository::Engine;
 use stock::internals::store::StoreError;
+use stock::{Change, Operation, OrderId, Request, RequestId};
 
 use super::on_every_database;
 use crate::support::backends::Backend;

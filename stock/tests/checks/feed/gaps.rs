@@ -4,7 +4,7 @@
 use macro_rules_attribute::apply;
 use sqlx::mysql::MySqlConnection;
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 
 use super::on_every_server;
 use crate::support::followed::{Followed, insert, versions, write_changes};

@@ -3,11 +3,9 @@
 use std::sync::Arc;
 
 use macro_rules_attribute::apply;
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, MAX_CHANGES, Request, RequestId};
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::StockRepository;
-use stock::store::PageSize;
+use stock::{Change, MAX_CHANGES, Operation, PageSize, Request, RequestId, StockKey};
 
 use super::{Subject, TIME_LIMIT, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{fresh_key, fresh_order, make, quantity, reconciled_audit};

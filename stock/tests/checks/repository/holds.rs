@@ -3,11 +3,9 @@
 use std::time::Duration;
 
 use macro_rules_attribute::apply;
-use stock::domain::hold::{Held, Hold, HoldState};
-use stock::domain::operation::Operation;
-use stock::domain::request::{Change, OrderId};
 use stock::internals::repository::StockRepository;
-use stock::internals::store::{PageSize, Store};
+use stock::internals::store::Store;
+use stock::{Change, Held, Hold, HoldState, Operation, OrderId, PageSize};
 use testkit::eventually;
 
 use super::{Subject, on_every_repository};

@@ -4,13 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use macro_rules_attribute::apply;
-use stock::domain::operation::{Id, Operation, StockKey};
-use stock::domain::record::StockRecord;
-use stock::domain::request::Change;
 use stock::internals::domain::{Audit, Rejection};
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::StockRepository;
 use stock::internals::store::Creation;
+use stock::{Change, Id, Operation, StockKey, StockRecord};
 
 use super::{Subject, TIME_LIMIT, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{fresh_key, make, quantity, reconciled_audit};

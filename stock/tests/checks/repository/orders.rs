@@ -6,14 +6,11 @@ mod retries;
 use std::sync::{Arc, Mutex};
 
 use macro_rules_attribute::apply;
-use stock::domain::hold::{Held, Hold};
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, OrderId};
-use stock::domain::unit_of_work::Answer;
 use stock::internals::domain::{OrderRequest, Verb};
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::{BoxFuture, Job, JobResult, StockRepository};
-use stock::internals::store::{PageSize, Store};
+use stock::internals::store::Store;
+use stock::{Answer, Change, Held, Hold, Operation, OrderId, PageSize, StockKey};
 
 use super::{Subject, on_every_repository};
 use crate::support::records::{

@@ -1,10 +1,7 @@
 //! Repeated requests.
 
 use macro_rules_attribute::apply;
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, OrderId, Request, RequestId};
-use stock::domain::unit_of_work::Answer;
-use stock::store::PageSize;
+use stock::{Answer, Change, Operation, OrderId, PageSize, Request, RequestId, StockKey};
 
 use super::{Subject, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{fresh_key, fresh_order, make, quantity, reconciled_audit, seconds};

@@ -1,10 +1,7 @@
 //! Removals, units that must stay, reasons and references.
 
 use macro_rules_attribute::apply;
-use stock::domain::note::{Reason, Reference};
-use stock::domain::operation::Operation;
-use stock::domain::request::{Change, Request};
-use stock::store::PageSize;
+use stock::{Change, Operation, PageSize, Reason, Reference, Request};
 
 use super::{Subject, on_every_repository};
 use crate::support::records::{

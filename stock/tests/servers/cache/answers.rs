@@ -1,9 +1,8 @@
 //! A seller cannot reach Redis, so a reader has an old record. What each of them answers then.
 
-use stock::domain::operation::{Id, Operation, StockKey};
-use stock::domain::request::{Change, Request};
 use stock::internals::cache::Settings;
 use stock::internals::repository::{Engine, Level, StockRepository};
+use stock::{Change, Id, Operation, Request, StockKey};
 use testkit::{Mode, PATIENCE, Proxy, RedisServer, eventually};
 
 use crate::support::backends::Backend;

@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use metrics_exporter_prometheus::PrometheusBuilder;
-use stock::domain::operation::{Id, Operation};
-use stock::domain::request::{Change, Request, RequestId};
 use stock::internals::cache::Warmed;
 use stock::internals::repository::{Level, StockRepository};
+use stock::{Change, Id, Operation, Request, RequestId};
 use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::Backend;

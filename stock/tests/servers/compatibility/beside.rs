@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use ::stock::domain::request::RequestId;
+use ::stock::RequestId;
 use futures_util::future::try_join_all;
 use releases::programs;
 use releases::script::{change, create, get, order, post, with};

@@ -4,9 +4,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use serde_json::json;
-use stock::domain::operation::{Operation, Quantity, StockKey};
-use stock::domain::request::Change;
-use stock::inventory::RepositoryKind;
+use stock::{Change, Operation, Quantity, RepositoryKind, StockKey};
 use testkit::{Mode, PATIENCE, SqlServer};
 
 use crate::support::backends::Backend;

@@ -7,9 +7,8 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
-use stock::domain::operation::StockKey;
-use stock::domain::request::RequestId;
 use stock::internals::repository::{Engine, StockRepository};
+use stock::{RequestId, StockKey};
 use tokio::task::JoinSet;
 
 use crate::support::backends::{Backend, leased, locks_on, sim_nodes};

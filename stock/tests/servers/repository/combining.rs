@@ -3,11 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, Request};
 use stock::internals::domain::Rejection;
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::{Engine, StockRepository};
+use stock::{Change, Operation, Request, StockKey};
 
 use crate::support::backends::{Backend, leased, locks_on, migrated, sim_locks, sim_nodes};
 use crate::support::figures::figure;

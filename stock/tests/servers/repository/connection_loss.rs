@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rand::RngExt as _;
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, Request, RequestId};
 use stock::internals::repository::{Engine, StockRepository};
 use stock::internals::store::{self, Locking, Store, StoreOptions};
+use stock::{Change, Operation, Request, RequestId, StockKey};
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records;

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard};
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
-use stock::domain::operation::Operation;
-use stock::domain::request::{Change, Request};
 use stock::internals::repository::{Engine, StockRepository};
+use stock::{Change, Operation, Request};
 use testkit::{PATIENCE, RedisServer, Restart, eventually};
 
 use crate::support::backends::{Backend, lock_builder, locks};

@@ -4,11 +4,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, Request, RequestId};
-use stock::domain::unit_of_work::Answer;
 use stock::internals::repository::{Engine, StockRepository};
 use stock::internals::store;
+use stock::{Answer, Change, Operation, Request, RequestId, StockKey};
 use testkit::{Mode, Proxy, eventually};
 
 use crate::support::backends::{Backend, leased, sim_locks};

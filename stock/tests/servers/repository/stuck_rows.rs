@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use stock::domain::operation::StockKey;
-use stock::domain::request::Request;
 use stock::internals::repository::{Engine, StockRepository};
 use stock::internals::store::StoreOptions;
+use stock::{Request, StockKey};
 use testkit::{Mode, PATIENCE, eventually};
 use tokio::task::JoinSet;
 

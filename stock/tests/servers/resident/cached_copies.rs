@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
+use stock::RedisAddress;
 use stock::internals::cache::{Cached, Settings};
 use stock::internals::repository::ResidentConfig;
 use stock::internals::repository::{Level, Resident, StockRepository};
-use stock::redis_address::RedisAddress;
 use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::{Backend, sim_locks};

@@ -1,9 +1,8 @@
 //! Orders that arrive together share a call of Redis, and are decided one after another.
 
 use futures_util::future::join_all;
-use stock::domain::operation::Operation;
-use stock::domain::request::{Change, Request};
 use stock::internals::repository::StockRepository;
+use stock::{Change, Operation, Request};
 use testkit::{PATIENCE, RedisServer};
 
 use crate::checks::repository::setups::residents::rush_without_waiting;

@@ -3,9 +3,9 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use stock::PageSize;
 use stock::internals::repository::ResidentConfig;
 use stock::internals::repository::{Resident, StockRepository};
-use stock::store::PageSize;
 use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, Restart, eventually};
 use tokio::sync::Notify;
 

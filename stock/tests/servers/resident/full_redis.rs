@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard};
 use serde_json::json;
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use stock::internals::repository::ResidentConfig;
 use stock::internals::repository::{Resident, StockRepository};
 use testkit::{RedisServer, Reply, eventually};

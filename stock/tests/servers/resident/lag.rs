@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use redlock::{Redlock, SimNode};
-use stock::domain::operation::StockKey;
 use stock::internals::repository::ResidentConfig;
 use stock::internals::repository::{Resident, StockRepository};
-use stock::store::PageSize;
+use stock::{PageSize, StockKey};
 use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_nodes};

@@ -4,10 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::domain::operation::StockKey;
-use stock::domain::request::{Request, RequestId};
 use stock::internals::repository::ResidentConfig;
 use stock::internals::repository::{Resident, StockRepository};
+use stock::{Request, RequestId, StockKey};
 use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, sim_locks};
@@ -62,8 +61,7 @@ impl Scene {
     }
 }
 
-type Outcome =
-    Result<stock::domain::unit_of_work::Answer, stock::internals::repository::RepositoryError>;
+type Outcome = Result<stock::Answer, stock::internals::repository::RepositoryError>;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_whose_redis_reply_is_lost_succeeds_and_is_applied_once() {

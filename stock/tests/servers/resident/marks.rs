@@ -3,9 +3,8 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, OrderId, Request};
 use stock::internals::repository::{Resident, StockRepository};
+use stock::{Change, Operation, OrderId, Request, StockKey};
 use testkit::{Mode, PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, leased, sim_locks};

@@ -1,8 +1,8 @@
 //! Accepted orders that the database refuses are kept for the operator, and all other orders
 //! continue.
 
-use stock::domain::request::{Request, RequestId};
 use stock::internals::repository::StockRepository;
+use stock::{Request, RequestId};
 use testkit::{PATIENCE, RedisServer};
 
 use crate::support::backends::{Backend, sim_locks};

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use stock::domain::operation::Operation;
-use stock::domain::request::{Change, Request, RequestId};
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::ResidentConfig;
 use stock::internals::repository::{Resident, StockRepository};
+use stock::{Change, Operation, Request, RequestId};
 use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};

@@ -1,9 +1,8 @@
 //! Two requests with one id, of which Redis or the database knows only one.
 
 use serde_json::json;
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, Request, RequestId};
 use stock::internals::repository::{Resident, StockRepository};
+use stock::{Change, Operation, Request, RequestId, StockKey};
 use testkit::{PATIENCE, RedisServer, Reply};
 
 use crate::support::backends::{Backend, locks_on, sim_nodes};

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use stock::domain::request::{Request, RequestId};
 use stock::internals::repository::StockRepository;
+use stock::{Request, RequestId};
 use tempfile::TempDir;
 use testkit::{PATIENCE, RedisServer, Reply, Restart};
 

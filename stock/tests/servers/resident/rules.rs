@@ -5,14 +5,12 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
-use stock::domain::hold::Hold;
-use stock::domain::operation::{MAX_INTEGER, Operation, StockKey};
-use stock::domain::record::StockRecord;
-use stock::domain::request::{Change, OrderId, Request};
 use stock::internals::domain::Rejection;
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::{Engine, Resident, StockRepository};
-use stock::store::PageSize;
+use stock::{
+    Change, Hold, MAX_INTEGER, Operation, OrderId, PageSize, Request, StockKey, StockRecord,
+};
 use testkit::RedisServer;
 
 use crate::support::backends::{Backend, sim_locks};

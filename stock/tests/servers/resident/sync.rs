@@ -1,9 +1,8 @@
 //! The sync task, and differences between Redis and the database.
 
-use stock::domain::operation::Operation;
-use stock::domain::request::{Change, Request, RequestId};
 use stock::internals::repository::ResidentConfig;
 use stock::internals::repository::{Resident, StockRepository};
+use stock::{Change, Operation, Request, RequestId};
 use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};

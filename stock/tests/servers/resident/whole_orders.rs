@@ -1,10 +1,8 @@
 //! Which requests for orders Redis takes, which wait for it, and which end the residence.
 
-use stock::domain::note::{Reason, Reference};
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::Change;
 use stock::internals::domain::{OrderLine, OrderRequest, Verb};
 use stock::internals::repository::StockRepository;
+use stock::{Change, Operation, Reason, Reference, StockKey};
 use testkit::RedisServer;
 
 use crate::support::backends::Backend;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use testkit::eventually;
 use tokio::time::timeout;
 

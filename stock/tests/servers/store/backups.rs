@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
-use stock::domain::operation::Id;
+use stock::Id;
 use stock::internals::store::{self, Creation};
 use testkit::eventually;
 

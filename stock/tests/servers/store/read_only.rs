@@ -20,7 +20,7 @@ async fn creating_a_record_on_a_read_only_database_fails_with_store_read_only() 
     }
     let url = backend.url.replace("root@", "clerk:hush@");
     let repository = Engine::row_lock(open(&url).await.unwrap());
-    let product = stock::domain::operation::Id::new(1).unwrap();
+    let product = stock::Id::new(1).unwrap();
     let error = repository
         .create(product, fresh_key(), quantity(1))
         .await

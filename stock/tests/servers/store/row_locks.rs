@@ -1,9 +1,8 @@
 //! The rows that a transaction locks, and those that it leaves free.
 
-use stock::domain::operation::{Id, Operation};
-use stock::domain::request::{Change, RequestId};
 use stock::internals::domain::RowWrite;
 use stock::internals::store::{RowLockWait, StoreError};
+use stock::{Change, Id, Operation, RequestId};
 
 use crate::support::backends::{Backend, migrated};
 use crate::support::records::{self, fresh_key, make, quantity};
@@ -66,7 +65,7 @@ async fn locking_a_missing_record_does_not_block_its_creation() {
     let key = fresh_key();
     let mut looking = backend.store.begin().await.unwrap();
     assert_eq!(looking.lock_rows(&[key]).await.unwrap(), []);
-    let product = stock::domain::operation::Id::new(1).unwrap();
+    let product = stock::Id::new(1).unwrap();
     // A wait for the open transaction would end with a conflict.
     backend
         .store

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use stock::domain::request::{Request, RequestId};
 use stock::internals::repository::{Engine, StockRepository};
 use stock::internals::settings::{DEFAULT_LEASE_TTL, Settings};
 use stock::internals::store::{self, LockNodes, Locking, StoreError, StoreOptions};
+use stock::{Request, RequestId};
 use testkit::SqlServer;
 
 use crate::support::backends::{Backend, leased, sim_locks};

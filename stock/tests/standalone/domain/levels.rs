@@ -1,9 +1,8 @@
 //! The seven operations, with random levels.
 
 use proptest::prelude::*;
-use stock::domain::levels::StockLevels;
-use stock::domain::operation::{MAX_INTEGER, Operation, Quantity};
 use stock::internals::domain::LevelsError;
+use stock::{MAX_INTEGER, Operation, Quantity, StockLevels};
 
 /// Numbers near zero, near the limit, and in between.
 fn figure() -> impl Strategy<Value = u64> {

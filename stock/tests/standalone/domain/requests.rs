@@ -1,7 +1,6 @@
 //! Invalid parts of requests.
 
-use stock::domain::operation::{Id, Quantity};
-use stock::domain::request::{OrderId, RequestId};
+use stock::{Id, OrderId, Quantity, RequestId};
 
 /// Invalid quantities and ids are refused without asking the database. The message quotes only a
 /// few characters of them.

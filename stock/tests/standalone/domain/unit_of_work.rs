@@ -4,13 +4,11 @@
 use std::collections::HashMap;
 
 use proptest::prelude::*;
-use stock::domain::hold::Held;
-use stock::domain::levels::StockLevels;
-use stock::domain::log::LogEntry;
-use stock::domain::operation::{Id, Operation, Quantity, StockKey};
-use stock::domain::record::StockRecord;
-use stock::domain::request::{Change, ExpiresIn, OrderId, Request};
 use stock::internals::domain::{Changeset, HoldRow, Rejection, StockRow, UnitOfWork};
+use stock::{
+    Change, ExpiresIn, Held, Id, LogEntry, Operation, OrderId, Quantity, Request, StockKey,
+    StockLevels, StockRecord,
+};
 
 fn key(number: u64) -> StockKey {
     StockKey::new(number, 0).unwrap()

@@ -5,10 +5,9 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, Request, RequestId};
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::{Engine, StockRepository};
+use stock::{Change, Operation, Request, RequestId, StockKey};
 use testkit::PATIENCE;
 use tokio::task::JoinSet;
 

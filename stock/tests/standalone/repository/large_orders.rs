@@ -1,8 +1,7 @@
 //! The limit of records in a whole order.
 
-use stock::domain::operation::StockKey;
-use stock::domain::request::{MAX_ORDER_RECORDS, Request};
 use stock::internals::domain::{OrderRequest, Verb};
+use stock::{MAX_ORDER_RECORDS, Request, StockKey};
 
 use crate::support::backends::Backend;
 use crate::support::records::{fresh_order, lock, lock_lines, seconds};

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use stock::domain::operation::{MAX_INTEGER, Operation};
-use stock::domain::request::Change;
 use stock::internals::repository::{Engine, StockRepository};
+use stock::{Change, MAX_INTEGER, Operation};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::figures::figure;

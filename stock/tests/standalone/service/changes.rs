@@ -4,8 +4,7 @@ use std::time::{Duration, Instant};
 
 use reqwest::Method;
 use serde_json::json;
-use stock::domain::operation::StockKey;
-use stock::store::PageSize;
+use stock::{PageSize, StockKey};
 
 use crate::support::changes::{add, after, changes};
 use crate::support::own_process::own_process;

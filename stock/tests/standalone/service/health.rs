@@ -98,9 +98,7 @@ async fn http_metrics_count_by_route_status_and_error_code_with_bounded_labels()
         "{seen}"
     );
 
-    let key = stock::domain::operation::StockKey::new(1, 0)
-        .unwrap()
-        .lock_key();
+    let key = stock::StockKey::new(1, 0).unwrap().lock_key();
     let in_the_way = running.instance.locks().redlock.lock(key).await.unwrap();
     let waits = {
         let client = client.clone();

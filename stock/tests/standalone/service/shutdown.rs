@@ -1,7 +1,7 @@
 //! The shutdown: requests in flight are answered, and changes are finished.
 
 use serde_json::json;
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use testkit::{PATIENCE, eventually};
 
 use crate::support::own_process::own_process;

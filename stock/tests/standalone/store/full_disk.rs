@@ -3,11 +3,10 @@
 
 use std::sync::Arc;
 
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, Request};
 use stock::internals::repository::{Engine, StockRepository};
 use stock::internals::store::SqliteUrl;
 use stock::internals::store::{self, DatabaseUrl};
+use stock::{Change, Operation, Request, StockKey};
 
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use testkit::RedisServer;
 
 use crate::support::backends::Backend;

@@ -3,12 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, Request};
 use stock::internals::domain::UnitOfWork;
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::StockRepository;
 use stock::internals::store::{StoreError, Transaction};
+use stock::{Change, Operation, Request, StockKey};
 
 use crate::support::backends::{Backend, migrated, sim_locks};
 use crate::support::records;

@@ -4,10 +4,8 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use stock::domain::operation::Operation;
-use stock::domain::request::{Change, Request, RequestId};
-use stock::domain::unit_of_work::Answer;
 use stock::internals::repository::RepositoryError;
+use stock::{Answer, Change, Operation, Request, RequestId};
 use testkit::{Mode, eventually};
 use tokio::task::JoinHandle;
 

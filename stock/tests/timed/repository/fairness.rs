@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::Change;
 use stock::internals::repository::{Engine, StockRepository};
+use stock::{Change, Operation, StockKey};
 use testkit::{PATIENCE, RedisServer, eventually};
 use tokio::task::JoinSet;
 use tokio_util::task::AbortOnDropHandle;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use stock::internals::repository::{Engine, StockRepository};
 use testkit::eventually;
 use tokio::task::JoinSet;

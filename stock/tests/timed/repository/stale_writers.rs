@@ -6,10 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::{Change, Request};
 use stock::internals::repository::StockRepository;
 use stock::internals::settings::DEFAULT_LEASE_TTL;
+use stock::{Change, Operation, Request, StockKey};
 use testkit::RedisServer;
 
 use crate::support::backends::{Backend, locks};

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use stock::internals::repository::{Engine, StockRepository};
 use testkit::{RedisServer, eventually};
 use tokio::task::{JoinHandle, JoinSet};

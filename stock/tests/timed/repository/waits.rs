@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use stock::domain::request::Request;
+use stock::Request;
 use stock::internals::repository::{Engine, StockRepository};
 
 use crate::support::backends::{Backend, sim_locks};

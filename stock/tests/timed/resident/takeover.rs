@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 
 use reqwest::Method;
 use serde_json::json;
-use stock::domain::operation::StockKey;
-use stock::domain::request::RequestId;
 use stock::internals::repository::StockRepository;
+use stock::{RequestId, StockKey};
 use testkit::{PATIENCE, RedisServer, eventually};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;

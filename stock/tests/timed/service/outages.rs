@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use testkit::{RedisServer, eventually};
 use tokio::task::JoinSet;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures_util::future::BoxFuture;
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use stock::internals::instance::lock_nodes;
 use stock::internals::store;
 use testkit::Reply;

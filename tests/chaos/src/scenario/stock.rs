@@ -20,8 +20,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ::stock::domain::operation::{Id, Quantity, StockKey};
 use ::stock::internals::store;
+use ::stock::{Id, Quantity, StockKey};
 use anyhow::ensure;
 use testkit::{Proxy, SqlServer};
 use tokio::task::JoinSet;

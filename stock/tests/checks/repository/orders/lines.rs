@@ -1,12 +1,9 @@
 //! The lines of orders: their warehouses, and late payments.
 
 use macro_rules_attribute::apply;
-use stock::domain::hold::Held;
-use stock::domain::operation::{Operation, StockKey};
-use stock::domain::request::Change;
-use stock::domain::unit_of_work::Answer;
 use stock::internals::domain::{OrderLine, OrderRequest, Verb};
 use stock::internals::repository::RepositoryError;
+use stock::{Answer, Change, Held, Operation, StockKey};
 
 use super::{Order, keys_of, two_records};
 use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};

@@ -1,10 +1,8 @@
 //! Retries of requests for whole orders.
 
 use macro_rules_attribute::apply;
-use stock::domain::note::Reason;
-use stock::domain::operation::Operation;
-use stock::domain::request::{Change, Request};
 use stock::internals::domain::{OrderLine, Verb};
+use stock::{Change, Operation, Reason, Request};
 
 use super::{Order, two_records};
 use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};

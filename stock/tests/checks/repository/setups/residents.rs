@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use stock::PageSize;
 use stock::internals::repository::{Resident, StockRepository};
-use stock::store::PageSize;
 use testkit::RedisServer;
 
 use crate::checks::repository::operations::concurrent_buyers_buy_each_unit_of_a_record_exactly_once;

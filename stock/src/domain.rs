@@ -12,7 +12,6 @@ pub(crate) mod levels;
 pub(crate) mod log;
 pub(crate) mod note;
 pub(crate) mod operation;
-pub(crate) mod order;
 pub(crate) mod plural;
 pub(crate) mod record;
 pub(crate) mod rejection_reason;

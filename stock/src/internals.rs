@@ -15,12 +15,39 @@ pub mod domain {
     pub use crate::domain::hold_row::HoldRow;
     pub use crate::domain::levels::error::LevelsError;
     pub use crate::domain::log::audit::{Audit, Discrepancy, LogSummary};
-    pub use crate::domain::order::{OrderLine, OrderRequest, Verb};
     pub use crate::domain::record::row::{RowWrite, StockRow};
     pub use crate::domain::rejection_reason::RejectionReason;
+    pub use crate::domain::request::{Customer, Movement, OrderKind, Portion};
     pub use crate::domain::unit_of_work::changed::Changed;
     pub use crate::domain::unit_of_work::rejection::Rejection;
     pub use crate::domain::unit_of_work::work::{Changeset, UnitOfWork};
+    use crate::{Change, Id, InvalidRequest, Note, OrderId, Quantity, Request, RequestId};
+
+    #[must_use]
+    pub fn order_request(
+        order_id: OrderId,
+        kind: OrderKind,
+        locks: Vec<Change>,
+        note: Note,
+    ) -> Request {
+        Request::for_order(RequestId::generate(), order_id, kind, locks, note)
+    }
+
+    pub fn lock_in_first_of(
+        variant_id: Id,
+        warehouse_ids: &[Id],
+        quantity: Quantity,
+    ) -> Result<Change, InvalidRequest> {
+        Change::lock_in_first_of(variant_id, warehouse_ids, quantity)
+    }
+
+    #[must_use]
+    pub fn with_limit(lock: Change, limit: Quantity) -> Change {
+        Change {
+            limit: Some(limit),
+            ..lock
+        }
+    }
 }
 
 pub mod expiry {

@@ -14,8 +14,6 @@ use std::sync::Arc;
 use futures_util::{StreamExt as _, stream};
 
 use crate::domain::operation::{Id, Quantity, StockKey};
-#[cfg(feature = "internals")]
-use crate::domain::order::OrderRequest;
 use crate::domain::record::StockRecord;
 #[cfg(feature = "internals")]
 use crate::domain::request::Change;
@@ -65,7 +63,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     ///
     /// As with [`apply`](Self::apply), the request may still be applied.
     #[cfg(feature = "internals")]
-    fn apply_order(&self, order: OrderRequest) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
+    fn apply_order(&self, order: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
         Box::pin(without_details(run_order(self, order)))
     }
 

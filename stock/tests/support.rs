@@ -29,6 +29,7 @@ pub(crate) mod http;
 pub(crate) mod inventory;
 #[cfg(feature = "long-tests")]
 pub(crate) mod load;
+pub(crate) mod orders;
 pub(crate) mod own_process;
 #[cfg(feature = "server-tests")]
 pub(crate) mod pausable;

@@ -5,16 +5,17 @@ mod ids;
 mod invalid;
 mod whole_order;
 
+use crate::domain::note::{Note, Reason};
 use crate::domain::operation::StockKey;
 
 pub use self::change::Change;
 pub(crate) use self::change::Intent;
-pub(crate) use self::ids::Customer;
-pub use self::ids::{ExpiresIn, OrderId, RequestId};
+pub use self::ids::{Customer, ExpiresIn, OrderId, RequestId};
 pub use self::invalid::{
     InvalidRequest, MAX_CHANGES, MAX_EXPIRES_IN, MAX_ID, MAX_ORDER_RECORDS, MAX_WAREHOUSES,
 };
-pub(crate) use self::whole_order::{Movement, OrderKind, Portion, WholeOrder};
+pub(crate) use self::whole_order::WholeOrder;
+pub use self::whole_order::{Movement, OrderKind, Portion};
 
 /// One or more changes that are applied together, or not at all.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -74,6 +75,33 @@ impl Request {
         }
     }
 
+    /// Makes a request for a whole order. `locks` are the lines of a lock or a replacement, and are
+    /// empty for the other kinds. The request does not name the records of the order's holds yet.
+    pub(crate) fn for_order(
+        request_id: RequestId,
+        order_id: OrderId,
+        kind: OrderKind,
+        locks: Vec<Change>,
+        mut note: Note,
+    ) -> Self {
+        if matches!(kind, OrderKind::Return { .. }) {
+            note.reason.get_or_insert_with(Reason::default_for_return);
+        }
+        let mut order = WholeOrder {
+            order_id,
+            kind,
+            note,
+            keys: Vec::new(),
+        };
+        let changes = locks.into_iter().map(|lock| order.add_order_details(lock));
+        let mut request = Self::with_id(request_id, changes.collect());
+        if order.kind.has_own_changes() {
+            order.note = Note::default();
+        }
+        request.order = Some(Box::new(order));
+        request
+    }
+
     /// Sets the id.
     #[must_use]
     pub fn id(mut self, request_id: RequestId) -> Self {
@@ -114,6 +142,18 @@ impl Request {
         if let Some(order) = &mut self.order {
             order.keys.extend(keys);
         }
+    }
+
+    /// Returns the record of each line, using the first warehouse that the line names.
+    pub(crate) fn first_key_of_each_line(&self) -> Vec<StockKey> {
+        let changed = self.changes.iter().map(|change| change.key);
+        let moved = self.lines().iter().map(Portion::first_key);
+        changed.chain(moved).collect()
+    }
+
+    /// The whole order that the request concerns. `None` for a basket.
+    pub(crate) fn order_id(&self) -> Option<&OrderId> {
+        Some(&self.order.as_ref()?.order_id)
     }
 
     /// What the request does with its whole order. `None` for a basket.

@@ -8,8 +8,9 @@ use super::error::Error;
 use super::name::RecordName;
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::{Id, MAX_INTEGER, Quantity, StockKey};
-use crate::domain::order::OrderLine;
-use crate::domain::request::{Change, InvalidRequest, MAX_ORDER_RECORDS, OrderId, RequestId};
+use crate::domain::request::{
+    Change, InvalidRequest, MAX_ORDER_RECORDS, OrderId, Portion, RequestId,
+};
 
 /// Some units of a record, in an [order](Inventory::order) or a [basket](Inventory::basket). If you
 /// need no options, write a pair of SKU and quantity instead. The call that takes the line checks
@@ -122,18 +123,22 @@ impl Line {
         self
     }
 
-    /// Whether the caller named a warehouse for this line.
-    pub(super) fn has_warehouse(&self) -> bool {
-        self.warehouse_ids.is_some() || self.name.has_warehouse
+    /// Returns the units that this line moves. `lock` is the [resolved](Self::resolve) line.
+    pub(super) fn to_portion(&self, lock: &Change) -> Portion {
+        if self.warehouse_ids.is_some() || self.name.has_warehouse {
+            Portion::of(lock)
+        } else {
+            Portion::of(lock).in_any_warehouse()
+        }
     }
 
-    /// Resolves the SKUs and validates the lines of an order. An error includes the number of the
-    /// line that caused it.
+    /// Resolves the SKUs and validates the lines of an order. Returns a lock for each line. An
+    /// error includes the number of the line that caused it.
     pub(super) async fn resolve(
         lines: &[Self],
         inventory: &Inventory,
         id: &RequestId,
-    ) -> Result<Vec<OrderLine>, Error> {
+    ) -> Result<Vec<Change>, Error> {
         let count = lines.len();
         if count > MAX_ORDER_RECORDS {
             return Err(InvalidRequest::Lines { count }.into());
@@ -143,7 +148,7 @@ impl Line {
         let lines = lines.iter().zip(keys).enumerate();
         lines
             .map(|(index, (line, key))| {
-                line.to_order_line(key).map_err(|error| {
+                line.to_lock(key).map_err(|error| {
                     error
                         .at_line_index(index)
                         .with_named_sku(line.name.named_sku())
@@ -152,21 +157,25 @@ impl Line {
             .collect()
     }
 
-    fn to_order_line(&self, key: StockKey) -> Result<OrderLine, Error> {
+    fn to_lock(&self, key: StockKey) -> Result<Change, Error> {
         if self.basket.is_some() {
             return Err(Error::invalid(
                 "`expected`, `version`, `order`, `expires_in`, `reason` and `reference` are only \
                  for the lines of a basket; an order sets the last three on its call",
             ));
         }
-        let mut line = OrderLine::new(key, Quantity::new(self.quantity)?);
-        if let Some(ids) = &self.warehouse_ids {
-            line.warehouse_ids = ids.iter().copied().map(Id::new).collect::<Result<_, _>>()?;
-        }
-        line.keep = checked_number("keep", self.keep)?;
-        line.limit = checked_number("limit", self.limit)?;
-        line.to_lock_change()?;
-        Ok(line)
+        let quantity = Quantity::new(self.quantity)?;
+        let warehouse_ids = match &self.warehouse_ids {
+            Some(ids) => ids.iter().copied().map(Id::new).collect::<Result<_, _>>()?,
+            None => vec![key.warehouse_id],
+        };
+        let lock = Change {
+            keep: checked_number("keep", self.keep)?,
+            limit: checked_number("limit", self.limit)?,
+            ..Change::lock_in_first_of(key.variant_id, &warehouse_ids, quantity)?
+        };
+        lock.check()?;
+        Ok(lock)
     }
 
     /// Converts the line of a basket. `change` makes the line's operation from its quantity.

@@ -7,8 +7,10 @@ use super::call::{Call, CallOptions, round_up_to_seconds};
 use super::error::Error;
 use super::line::Line;
 use crate::domain::code::Code;
-use crate::domain::order::{OrderRequest, Verb};
-use crate::domain::request::{InvalidRequest, OrderId};
+use crate::domain::note::Note;
+use crate::domain::request::{
+    Change, Customer, InvalidRequest, Movement, OrderId, OrderKind, Request,
+};
 use crate::domain::unit_of_work::Answer;
 use crate::repository::{BoxFuture, run_order};
 
@@ -68,7 +70,7 @@ pub struct LockOrder {
 #[derive(Debug, Clone)]
 pub struct MoveOrder {
     order_id: String,
-    verb: Result<Verb, InvalidRequest>,
+    kind: Result<OrderKind, InvalidRequest>,
     lines: Option<Vec<Line>>,
 }
 
@@ -107,10 +109,10 @@ impl Inventory {
     /// # Cancel safety
     ///
     /// As with [`apply`](Self::apply), the request may still be applied.
-    pub(crate) async fn apply_order(&self, request: OrderRequest) -> Result<Answer, Error> {
+    pub(crate) async fn apply_order(&self, request: Request) -> Result<Answer, Error> {
         let keys = request.first_key_of_each_line();
-        let order_id = request.order_id.clone();
-        let is_lock = matches!(request.verb, Verb::Lock { .. });
+        let order_id = request.order_id().cloned();
+        let is_lock = !request.derives_changes_from_holds();
         let error = match run_order(self.repository(), request).await {
             Ok(answer) => return Ok(answer),
             Err(job_error) => Error::from_job_error(job_error, &keys),
@@ -124,7 +126,9 @@ impl Inventory {
             // fails if they were sold, or the customer has reached a limit, in the meantime. Add
             // the order's totals to the error, so that the caller sees what the order
             // still has.
-            Code::InsufficientStock | Code::LimitExceeded if !is_lock => {
+            Code::InsufficientStock | Code::LimitExceeded
+                if !is_lock && let Some(order_id) = order_id =>
+            {
                 self.add_order_totals(error, &order_id).await
             }
             _ => self.explain_error(error).await,
@@ -134,7 +138,7 @@ impl Inventory {
     /// Builds a request for a whole order and applies it, both within one timeout.
     async fn build_and_apply_order(
         &self,
-        build: impl Future<Output = Result<OrderRequest, Error>>,
+        build: impl Future<Output = Result<Request, Error>>,
     ) -> Result<Answer, Error> {
         let deadline = self.deadline();
         let request = self.finish_by(deadline, None, build).await?;
@@ -227,7 +231,7 @@ impl<'a> Order<'a> {
     /// # }
     /// ```
     pub fn reserve(&self) -> Call<'a, MoveOrder> {
-        self.move_order_call(Ok(Verb::Reserve))
+        self.move_order_call(Ok(OrderKind::move_all(Movement::Reserve)))
     }
 
     /// The order is over: unlocks its locked units, releases the paid ones, and gives up the
@@ -259,18 +263,18 @@ impl<'a> Order<'a> {
     /// # }
     /// ```
     pub fn cancel(&self) -> Call<'a, MoveOrder> {
-        self.move_order_call(Ok(Verb::Cancel))
+        self.move_order_call(Ok(OrderKind::Cancel))
     }
 
     /// Unlocks all its locked units. Unlike after [`cancel`](Self::cancel), a late payment can
     /// still take expired units.
     pub fn unlock(&self) -> Call<'a, MoveOrder> {
-        self.move_order_call(Ok(Verb::Unlock))
+        self.move_order_call(Ok(OrderKind::move_all(Movement::Unlock)))
     }
 
     /// The order was refunded: releases all its reserved units.
     pub fn release(&self) -> Call<'a, MoveOrder> {
-        self.move_order_call(Ok(Verb::Release))
+        self.move_order_call(Ok(OrderKind::move_all(Movement::Release)))
     }
 
     /// The order was shipped: deducts all its reserved units.
@@ -300,7 +304,7 @@ impl<'a> Order<'a> {
     /// # }
     /// ```
     pub fn deduct(&self) -> Call<'a, MoveOrder> {
-        self.move_order_call(Ok(Verb::Deduct))
+        self.move_order_call(Ok(OrderKind::move_all(Movement::Deduct)))
     }
 
     /// Shipped units came back: makes them available again. Fails with `hold_exceeded` beyond the
@@ -310,22 +314,24 @@ impl<'a> Order<'a> {
         &self,
         lines: impl IntoIterator<Item = impl Into<Line>>,
     ) -> Call<'a, MoveOrder> {
-        self.move_order_call(Ok(Verb::Return)).lines(lines)
+        self.move_order_call(Ok(OrderKind::Return { lines: Vec::new() }))
+            .lines(lines)
     }
 
     /// Sets when all its locked units expire, counted from now and rounded up to seconds. The time
     /// may be shorter than the present one. Fails like [`reserve`](Self::reserve).
     pub fn extend(&self, expires_in: Duration) -> Call<'a, MoveOrder> {
-        self.move_order_call(round_up_to_seconds(expires_in).map(Verb::Extend))
+        let expires_in = round_up_to_seconds(expires_in);
+        self.move_order_call(expires_in.map(|expires_in| OrderKind::Extend { expires_in }))
     }
 
-    fn move_order_call(&self, verb: Result<Verb, InvalidRequest>) -> Call<'a, MoveOrder> {
+    fn move_order_call(&self, kind: Result<OrderKind, InvalidRequest>) -> Call<'a, MoveOrder> {
         let order_id = self.id.clone();
         Call::new(
             self.inventory,
             MoveOrder {
                 order_id,
-                verb,
+                kind,
                 lines: None,
             },
         )
@@ -361,20 +367,31 @@ impl Call<'_, LockOrder> {
     }
 
     /// Checks the call and looks up its SKUs. Returns its request without sending it.
-    pub(crate) async fn build_request(&self) -> Result<OrderRequest, Error> {
+    pub(crate) async fn build_request(&self) -> Result<Request, Error> {
         let options = self.checked_options()?;
-        let verb = Verb::Lock {
-            expires_in: self
-                .action
-                .expires_in
-                .map(round_up_to_seconds)
-                .transpose()?,
-            lines: Line::resolve(&self.action.lines, self.inventory, &options.request_id).await?,
+        let action = &self.action;
+        let expires_in = action.expires_in.map(round_up_to_seconds).transpose()?;
+        let mut locks = Line::resolve(&action.lines, self.inventory, &options.request_id).await?;
+        let order_id = OrderId::new(&action.order_id)?;
+        let customer = action.customer.as_deref().map(Customer::new).transpose()?;
+        if locks.is_empty() && action.replace {
+            return Err(InvalidRequest::EmptyCart.into());
+        }
+        if locks.is_empty() {
+            return Err(InvalidRequest::Lines { count: 0 }.into());
+        }
+        if customer.is_none() && locks.iter().any(|lock| lock.limit.is_some()) {
+            return Err(InvalidRequest::NoCustomer.into());
+        }
+        for lock in &mut locks {
+            lock.expires_in = expires_in;
+        }
+        let kind = if action.replace {
+            OrderKind::Replace { customer }
+        } else {
+            OrderKind::Lock { customer }
         };
-        let mut request = order_request(options, &self.action.order_id, verb)?;
-        request.customer.clone_from(&self.action.customer);
-        request.replace = self.action.replace;
-        Ok(request)
+        Ok(order_request(options, order_id, kind, locks))
     }
 }
 
@@ -401,19 +418,23 @@ impl Call<'_, MoveOrder> {
     }
 
     /// Checks the call and looks up its SKUs. Returns its request without sending it.
-    pub(crate) async fn build_request(&self) -> Result<OrderRequest, Error> {
-        let verb = self.action.verb.clone()?;
-        let mut request = order_request(self.checked_options()?, &self.action.order_id, verb)?;
-        if let Some(lines) = &self.action.lines {
-            let mut resolved = Line::resolve(lines, self.inventory, &request.request_id).await?;
-            for (line, resolved) in lines.iter().zip(&mut resolved) {
-                if !line.has_warehouse() {
-                    resolved.warehouse_ids.clear();
-                }
+    pub(crate) async fn build_request(&self) -> Result<Request, Error> {
+        let mut kind = self.action.kind.clone()?;
+        let options = self.checked_options()?;
+        let order_id = OrderId::new(&self.action.order_id)?;
+        if let Some(named) = &self.action.lines {
+            let locks = Line::resolve(named, self.inventory, &options.request_id).await?;
+            let (OrderKind::Move { lines, .. } | OrderKind::Return { lines }) = &mut kind else {
+                return Err(InvalidRequest::LinesWithoutMove.into());
+            };
+            // A move without lines would move all that the order holds.
+            if named.is_empty() {
+                return Err(InvalidRequest::Lines { count: 0 }.into());
             }
-            request.lines = Some(resolved);
+            let resolved = named.iter().zip(&locks);
+            lines.extend(resolved.map(|(line, lock)| line.to_portion(lock)));
         }
-        Ok(request)
+        Ok(order_request(options, order_id, kind, Vec::new()))
     }
 }
 
@@ -430,9 +451,16 @@ impl<'a> IntoFuture for Call<'a, MoveOrder> {
     }
 }
 
-fn order_request(options: CallOptions, order_id: &str, verb: Verb) -> Result<OrderRequest, Error> {
-    let mut request = OrderRequest::new(OrderId::new(order_id)?, verb).id(options.request_id);
-    request.reason = options.reason;
-    request.reference = options.reference;
-    Ok(request)
+fn order_request(
+    options: CallOptions,
+    order_id: OrderId,
+    kind: OrderKind,
+    locks: Vec<Change>,
+) -> Request {
+    let note = Note {
+        reason: options.reason,
+        reference: options.reference,
+        asked: None,
+    };
+    Request::for_order(options.request_id, order_id, kind, locks, note)
 }

@@ -10,7 +10,6 @@ use std::sync::atomic::Ordering;
 use super::{RepositoryError, StockRepository};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::{Id, StockKey};
-use crate::domain::order::OrderRequest;
 use crate::domain::request::{OrderKind, Portion, Request, WholeOrder};
 use crate::engine::{Job, JobError, JobResult};
 use crate::store::{Store, StoreError};
@@ -21,9 +20,8 @@ const MAX_ATTEMPTS_TO_FIND_ROWS: u32 = 8;
 /// Runs a request for a whole order.
 pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     repository: &R,
-    order: OrderRequest,
+    request: Request,
 ) -> JobResult {
-    let request = order.to_request()?;
     if request.order_kind() != Some(&OrderKind::Lock { customer: None }) {
         // A request such as a payment must see all units that its order or customer holds. Some may
         // be locked only in Redis so far, in any record. So first write all waiting orders to the

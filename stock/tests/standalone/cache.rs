@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use stock::internals::cache::{Cached, Settings};
-use stock::internals::domain::{OrderLine, OrderRequest, Verb};
 use stock::internals::instance::instance_of;
 use stock::internals::repository::{Level, Read, StockRepository};
 use stock::{Change, Operation, RecordName, StockKey};
@@ -12,6 +11,7 @@ use testkit::{PATIENCE, eventually};
 use crate::support::backends::Backend;
 use crate::support::cache::{Instance, Watched};
 use crate::support::inventory::open;
+use crate::support::orders::{Step, line_in};
 use crate::support::records::{fresh_order, lock, make, make_in_warehouses, quantity};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -67,18 +67,12 @@ async fn a_rejected_order_updates_the_cache_with_the_records_that_it_read() {
     for warehouses in [1, 2] {
         let keys = make_in_warehouses(&cached, [3, 3]).await;
         let key = keys[warehouses - 1];
-        let mut line = OrderLine::new(keys[0], quantity(1));
-        line.keep = Some(quantity(2));
+        let line = line_in(&keys[..warehouses], 1).keep(quantity(2));
         if warehouses > 1 {
-            line = line.warehouses(keys.map(|key| key.warehouse_id));
             cached.change(lock(keys[0], 1)).await.unwrap();
         }
         let version_after_refusal = async || {
-            let verb = Verb::Lock {
-                lines: vec![line.clone()],
-                expires_in: None,
-            };
-            let order = OrderRequest::new(fresh_order(), verb);
+            let order = Step::lock(std::slice::from_ref(&line)).of(&fresh_order());
             let error = cached.apply_order(order).await.unwrap_err();
             assert_eq!(error.code(), "insufficient_stock");
             let read = cached.read(key).await.unwrap();

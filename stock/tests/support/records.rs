@@ -1,6 +1,6 @@
 //! Records, requests and ids for tests, and the audit of a record.
 
-use stock::internals::domain::{Audit, OrderLine, Verb};
+use stock::internals::domain::Audit;
 use stock::internals::repository::StockRepository;
 use stock::internals::store::{self, Store};
 use stock::{
@@ -92,17 +92,6 @@ pub(crate) async fn make_in_warehouses<const N: usize>(
             .expect("created");
     }
     keys
-}
-
-/// The lock of a whole order with these units of these records, for an hour.
-pub(crate) fn lock_lines(lines: &[(StockKey, u64)]) -> Verb {
-    let lines = lines
-        .iter()
-        .map(|&(key, units)| OrderLine::new(key, quantity(units)));
-    Verb::Lock {
-        lines: lines.collect(),
-        expires_in: Some(seconds(3_600)),
-    }
 }
 
 /// The available, locked and reserved units of each record of an answer.

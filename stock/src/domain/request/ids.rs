@@ -137,10 +137,15 @@ impl fmt::Display for OrderId {
 
 /// The id of a customer: 1 to 64 visible ASCII characters (no spaces).
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) struct Customer(Arc<str>);
+pub struct Customer(Arc<str>);
 
 impl Customer {
-    pub(crate) fn new(text: &str) -> Result<Self, InvalidRequest> {
+    /// Checks a customer's id.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`InvalidRequest::Id`] unless the text has 1 to 64 visible ASCII characters.
+    pub fn new(text: &str) -> Result<Self, InvalidRequest> {
         Ok(Self(validate_id("customer", text)?))
     }
 

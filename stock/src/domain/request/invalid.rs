@@ -46,12 +46,8 @@ pub enum InvalidRequest {
     Warehouses { count: usize },
     #[error("`limit` needs a `customer`")]
     NoCustomer,
-    #[error("`customer` is only allowed when locking an order")]
-    CustomerWithoutLock,
     #[error("`lines` is only for reserve, unlock, release, deduct and return")]
     LinesWithoutMove,
-    #[error("`replace` is only allowed when locking an order")]
-    ReplaceWithoutLock,
     #[error(
         "0 lines in one order; expected 1 to {MAX_ORDER_RECORDS}. To empty the cart, unlock the order"
     )]

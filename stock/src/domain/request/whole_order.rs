@@ -1,4 +1,7 @@
 //! The part of a request that concerns a whole order.
+//!
+//! While the rows are locked, each such request is translated into the seven basic operations, and
+//! those are what the log records.
 
 use std::collections::HashMap;
 
@@ -29,7 +32,11 @@ pub(crate) struct WholeOrder {
 
 /// What a request does with its order.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum OrderKind {
+#[allow(
+    missing_docs,
+    reason = "only `internals` exports it, and the names say it"
+)]
+pub enum OrderKind {
     /// Locks the request's changes, in addition to what the order holds.
     Lock { customer: Option<Customer> },
     /// Replaces everything that the order has locked with the request's changes.
@@ -49,7 +56,11 @@ pub(crate) enum OrderKind {
 
 /// The operations that move units which an order holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Movement {
+#[allow(
+    missing_docs,
+    reason = "only `internals` exports it, and the names say it"
+)]
+pub enum Movement {
     Reserve,
     Unlock,
     Release,
@@ -58,7 +69,7 @@ pub(crate) enum Movement {
 
 /// Units of a variant that a move or a return takes from the holds of an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Portion {
+pub struct Portion {
     pub(crate) variant_id: Id,
     /// Empty for all warehouses.
     pub(crate) warehouse_ids: Vec<Id>,
@@ -68,6 +79,24 @@ pub(crate) struct Portion {
 }
 
 impl Portion {
+    /// The units that this line of a lock names, in the same warehouses.
+    #[must_use]
+    pub fn of(lock: &Change) -> Self {
+        Self {
+            variant_id: lock.key.variant_id,
+            warehouse_ids: lock.candidate_keys().map(|key| key.warehouse_id).collect(),
+            quantity: lock.quantity,
+            keep: lock.keep,
+        }
+    }
+
+    /// The same units, from all warehouses.
+    #[must_use]
+    pub fn in_any_warehouse(mut self) -> Self {
+        self.warehouse_ids.clear();
+        self
+    }
+
     /// The records that the line names.
     pub(crate) fn keys(&self) -> impl Iterator<Item = StockKey> {
         self.warehouse_ids.iter().map(|&warehouse_id| StockKey {
@@ -86,6 +115,15 @@ impl Portion {
 }
 
 impl OrderKind {
+    /// A move of all units that the order holds.
+    #[must_use]
+    pub const fn move_all(movement: Movement) -> Self {
+        Self::Move {
+            movement,
+            lines: Vec::new(),
+        }
+    }
+
     /// The operation of the request's log entries. A replacement can also log an `unlock`, a
     /// cancellation a `release`, and a late payment a `lock`.
     pub(crate) fn operation(&self) -> Operation {

@@ -6,11 +6,12 @@
 
 use super::*;
 use crate::domain::hold::Held;
-use crate::domain::note::{Reason, Reference};
+use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Operation, Quantity};
-use crate::domain::order::{OrderLine, OrderRequest, Verb};
 use crate::domain::record::StockRow;
-use crate::domain::request::{Change, ExpiresIn, OrderId, RequestId};
+use crate::domain::request::{
+    Change, Customer, ExpiresIn, Movement, OrderId, OrderKind, Portion, RequestId,
+};
 use crate::domain::unit_of_work::UnitOfWork;
 use crate::store::StoreError;
 use crate::store::conflict::ConflictCause;
@@ -20,6 +21,10 @@ const KEYS: [WireKey; 3] = [[1, 0], [1, 2], [3, 0]];
 
 /// The record of a stock take.
 const COUNTED: WireKey = [4, 0];
+
+const LOCK: OrderKind = OrderKind::Lock { customer: None };
+
+const REPLACE: OrderKind = OrderKind::Replace { customer: None };
 
 #[test]
 fn forwarded_requests_round_trip_in_the_pinned_wire_format() {
@@ -112,68 +117,100 @@ fn assert_pinned(file: &str, lines: &[String]) {
 /// Every kind of request, in a sequence in which each succeeds.
 fn requests() -> Vec<Request> {
     let orders = [whole_orders(), orders_in_parts(), carts()].concat();
-    let request = |order: OrderRequest| {
-        let mut request = order.to_request().unwrap();
+    let request = |mut request: Request| {
         request.add_rows_to_lock(&KEYS.map(stock_key));
         request
     };
     orders.into_iter().map(request).chain(baskets()).collect()
 }
 
-fn whole_orders() -> Vec<OrderRequest> {
-    let plain = || lock(vec![line(1, &[0], 2), line(3, &[0], 1)], None);
+fn whole_orders() -> Vec<Request> {
+    let plain = || vec![line(1, &[0], 2), line(3, &[0], 1)];
     let choosy = vec![
         line(1, &[2, 0], 2).keep(units(5)),
         line(3, &[0], 1).keep(units(4)),
     ];
+    let extend = |count| OrderKind::Extend {
+        expires_in: seconds(count),
+    };
+    let all = OrderKind::move_all;
+    let of_customer = || OrderKind::Lock {
+        customer: Some(customer()),
+    };
     vec![
-        order("lock", "a", plain()),
-        order("extend", "a", Verb::Extend(seconds(60))),
-        noted(order("extend-noted", "a", Verb::Extend(seconds(90)))),
-        order("reserve", "a", Verb::Reserve),
-        noted(order("deduct-noted", "a", Verb::Deduct)),
-        noted(order("lock-choosy", "b", lock(choosy, Some(900)))),
-        order("unlock", "b", Verb::Unlock),
-        order("cancel-nothing", "b", Verb::Cancel),
-        of_customer(order("lock-customer", "c", plain())),
-        of_customer(order("lock-limit", "c", lock(limited_lines(), None))),
-        noted(order("reserve-noted", "c", Verb::Reserve)),
-        order("release", "c", Verb::Release),
+        order("lock", "a", LOCK, plain()),
+        order("extend", "a", extend(60), vec![]),
+        noted("extend-noted", "a", extend(90), vec![]),
+        order("reserve", "a", all(Movement::Reserve), vec![]),
+        noted("deduct-noted", "a", all(Movement::Deduct), vec![]),
+        noted("lock-choosy", "b", LOCK, expiring(choosy, 900)),
+        order("unlock", "b", all(Movement::Unlock), vec![]),
+        order("cancel-nothing", "b", OrderKind::Cancel, vec![]),
+        order("lock-customer", "c", of_customer(), plain()),
+        order("lock-limit", "c", of_customer(), limited_lines()),
+        noted("reserve-noted", "c", all(Movement::Reserve), vec![]),
+        order("release", "c", all(Movement::Release), vec![]),
     ]
 }
 
-fn orders_in_parts() -> Vec<OrderRequest> {
-    let part = |id, verb, line| OrderRequest {
-        lines: Some(vec![line]),
-        ..order(id, "d", verb)
+fn orders_in_parts() -> Vec<Request> {
+    let part = |movement, line| OrderKind::Move {
+        movement,
+        lines: vec![line],
     };
-    let paid = line(1, &[2, 0], 6).keep(units(1));
+    let back = |line| OrderKind::Return { lines: vec![line] };
+    let here = |count| Portion::of(&line(1, &[0], count));
+    let anywhere = |count| here(count).in_any_warehouse();
+    let paid = Portion::of(&line(1, &[2, 0], 6).keep(units(1)));
     vec![
-        order("lock-nine", "d", lock(vec![line(1, &[0], 9)], Some(900))),
-        part("reserve-lines", Verb::Reserve, paid),
-        part("unlock-lines", Verb::Unlock, line(1, &[], 1)),
-        part("release-lines", Verb::Release, line(1, &[0], 1)),
-        noted(part("deduct-lines", Verb::Deduct, line(1, &[], 3))),
-        part("return", Verb::Return, line(1, &[], 1)),
-        noted(part("return-noted", Verb::Return, line(1, &[0], 1))),
-        noted(order("cancel-noted", "d", Verb::Cancel)),
+        order(
+            "lock-nine",
+            "d",
+            LOCK,
+            expiring(vec![line(1, &[0], 9)], 900),
+        ),
+        order("reserve-lines", "d", part(Movement::Reserve, paid), vec![]),
+        order(
+            "unlock-lines",
+            "d",
+            part(Movement::Unlock, anywhere(1)),
+            vec![],
+        ),
+        order(
+            "release-lines",
+            "d",
+            part(Movement::Release, here(1)),
+            vec![],
+        ),
+        noted(
+            "deduct-lines",
+            "d",
+            part(Movement::Deduct, anywhere(3)),
+            vec![],
+        ),
+        order("return", "d", back(anywhere(1)), vec![]),
+        noted("return-noted", "d", back(here(1)), vec![]),
+        noted("cancel-noted", "d", OrderKind::Cancel, vec![]),
     ]
 }
 
-fn carts() -> Vec<OrderRequest> {
-    let cart = |id, order_id: &str, lines, expires_in| OrderRequest {
-        replace: true,
-        ..order(id, order_id, lock(lines, expires_in))
-    };
+fn carts() -> Vec<Request> {
     let choosy = || vec![line(1, &[2, 0], 2).keep(units(5))];
-    let full = cart("replace-full", "e", limited_lines(), Some(900));
+    let of_customer = OrderKind::Replace {
+        customer: Some(customer()),
+    };
     vec![
-        cart("replace", "e", vec![line(3, &[0], 3)], None),
-        cart("replace-choosy", "e", choosy(), Some(60)),
-        cart("replace-same", "e", choosy(), Some(60)),
-        noted(of_customer(full)),
-        order("cancel", "e", Verb::Cancel),
-        cart("replace-long-id", &"x".repeat(64), choosy(), None),
+        order("replace", "e", REPLACE, vec![line(3, &[0], 3)]),
+        order("replace-choosy", "e", REPLACE, expiring(choosy(), 60)),
+        order("replace-same", "e", REPLACE, expiring(choosy(), 60)),
+        noted(
+            "replace-full",
+            "e",
+            of_customer,
+            expiring(limited_lines(), 900),
+        ),
+        order("cancel", "e", OrderKind::Cancel, vec![]),
+        order("replace-long-id", &"x".repeat(64), REPLACE, choosy()),
     ]
 }
 
@@ -249,41 +286,41 @@ fn shortages() -> [RejectionReason; 4] {
     ]
 }
 
-fn order(request_id: &str, order_id: &str, verb: Verb) -> OrderRequest {
-    OrderRequest::new(OrderId::new(order_id).unwrap(), verb).id(RequestId::new(request_id).unwrap())
+fn order(id: &str, order_id: &str, kind: OrderKind, locks: Vec<Change>) -> Request {
+    let (id, order_id) = (RequestId::new(id).unwrap(), OrderId::new(order_id).unwrap());
+    Request::for_order(id, order_id, kind, locks, Note::default())
 }
 
-fn noted(order: OrderRequest) -> OrderRequest {
-    OrderRequest {
+fn noted(id: &str, order_id: &str, kind: OrderKind, locks: Vec<Change>) -> Request {
+    let (id, order_id) = (RequestId::new(id).unwrap(), OrderId::new(order_id).unwrap());
+    let note = Note {
         reason: Some(Reason::new("phone").unwrap()),
         reference: Some(Reference::new("note \"7\"").unwrap()),
-        ..order
-    }
+        asked: None,
+    };
+    Request::for_order(id, order_id, kind, locks, note)
 }
 
-fn of_customer(order: OrderRequest) -> OrderRequest {
-    OrderRequest {
-        customer: Some("customer-1".to_owned()),
-        ..order
-    }
+fn customer() -> Customer {
+    Customer::new("customer-1").unwrap()
 }
 
-fn lock(lines: Vec<OrderLine>, expires_in: Option<u64>) -> Verb {
-    let expires_in = expires_in.map(seconds);
-    Verb::Lock { lines, expires_in }
+fn expiring(locks: Vec<Change>, count: u64) -> Vec<Change> {
+    let expiring = |lock: Change| lock.expires_in(seconds(count));
+    locks.into_iter().map(expiring).collect()
 }
 
-fn limited_lines() -> Vec<OrderLine> {
-    let limited = OrderLine {
+fn limited_lines() -> Vec<Change> {
+    let limited = Change {
         limit: Some(units(20)),
         ..line(1, &[0, 2], 1)
     };
     vec![limited, line(3, &[0], 1)]
 }
 
-fn line(variant: u64, warehouses: &[u64], count: u64) -> OrderLine {
-    let warehouse_ids = warehouses.iter().map(|&id| Id::new(id).unwrap());
-    OrderLine::new(stock_key([variant, 0]), units(count)).warehouses(warehouse_ids)
+fn line(variant: u64, warehouses: &[u64], count: u64) -> Change {
+    let warehouse_ids = Vec::from_iter(warehouses.iter().map(|&id| Id::new(id).unwrap()));
+    Change::lock_in_first_of(Id::new(variant).unwrap(), &warehouse_ids, units(count)).unwrap()
 }
 
 fn row([variant, warehouse]: WireKey) -> StockRow {

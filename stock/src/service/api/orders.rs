@@ -19,7 +19,7 @@ use super::operations::build_response;
 use super::response::Records;
 use crate::domain::code::Code;
 use crate::domain::operation::Id;
-use crate::domain::order::OrderRequest;
+use crate::domain::request::Request;
 use crate::inventory::{Call, MoveOrder, Order};
 use crate::service::app::{App, WritePermit};
 use crate::service::problem::Problem;
@@ -216,13 +216,13 @@ order_handler! {
 async fn run_order_request(
     app: &App,
     permit: WritePermit,
-    request: OrderRequest,
+    request: Request,
     lines: Lines<'_>,
 ) -> OrderHandlerResult {
     let keys = request.first_key_of_each_line();
     let mut skus = ResponseSkus::new(lines.skus(), &keys);
     let id = request.request_id.clone();
-    let orders = std::iter::repeat(Some(request.order_id.clone()));
+    let orders = std::iter::repeat(request.order_id().cloned());
     let inventory = app.inventory.clone();
     let work = async move { inventory.apply_order(request).await };
     let mut answer = app.run_change_and_count_outcome(permit, id, work).await?;

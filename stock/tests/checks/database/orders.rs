@@ -5,7 +5,6 @@ use std::time::{Duration, SystemTime};
 
 use macro_rules_attribute::apply;
 use serde_json::{Value, json};
-use stock::internals::domain::{OrderRequest, Verb};
 use stock::internals::expiry::HoldExpiry;
 use stock::internals::store::PruningPage;
 use stock::{Inventory, Line, NewRecord, PageSize, RecordName};
@@ -15,8 +14,9 @@ use super::on_every_database;
 use crate::checks::limits::each_customer_gets_exactly_the_limit;
 use crate::support::backends::Backend;
 use crate::support::inventory::open;
+use crate::support::orders::lock_lines;
 use crate::support::program::Service;
-use crate::support::records::{fresh_order, lock_lines, make_many};
+use crate::support::records::{fresh_order, make_many};
 use crate::support::service::Client;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -60,11 +60,7 @@ async fn holds_that_an_order_locked_together_expire_in_one_request(backend: &Bac
     let keys = make_many(repository.as_ref(), 3, 10).await;
     let order = fresh_order();
     let lock = async |lines: &[_], seconds| {
-        let mut verb = lock_lines(lines);
-        if let Verb::Lock { expires_in, .. } = &mut verb {
-            *expires_in = Some(crate::support::records::seconds(seconds));
-        }
-        let request = OrderRequest::new(order.clone(), verb);
+        let request = lock_lines(lines).expires_in(seconds).of(&order);
         repository.apply_order(request).await.unwrap();
     };
     lock(&[(keys[0], 1), (keys[1], 1)], 600).await;

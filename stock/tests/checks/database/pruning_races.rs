@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::time::{Duration, SystemTime};
 
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
-use stock::internals::domain::{OrderLine, OrderRequest, Verb};
+use stock::internals::domain::with_limit;
 use stock::internals::repository::RepositoryError;
 use stock::internals::store::PruningPage;
 use stock::{Answer, OrderId, StockKey};
@@ -13,6 +13,7 @@ use testkit::eventually;
 
 use super::on_every_database;
 use crate::support::backends::Backend;
+use crate::support::orders::{Step, line_in};
 use crate::support::records::{fresh_order, make_in_warehouses, quantity};
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -135,7 +136,7 @@ async fn cancelled_order(backend: &Backend) -> (OrderId, StockKey) {
     let [first, second] = make_in_warehouses(repository.as_ref(), [10; 2]).await;
     let order = fresh_order();
     lock_one(backend, &order, first).await.unwrap();
-    let cancel = OrderRequest::new(order.clone(), Verb::Unlock);
+    let cancel = Step::UNLOCK.of(&order);
     repository.apply_order(cancel).await.unwrap();
     (order, second)
 }
@@ -146,14 +147,8 @@ async fn lock_one(
     order: &OrderId,
     key: StockKey,
 ) -> Result<Answer, RepositoryError> {
-    let mut line = OrderLine::new(key, quantity(1));
-    line.limit = Some(quantity(1));
-    let verb = Verb::Lock {
-        lines: vec![line],
-        expires_in: None,
-    };
-    let mut request = OrderRequest::new(order.clone(), verb);
-    request.customer = Some("ann".to_owned());
+    let line = with_limit(line_in(&[key], 1), quantity(1));
+    let request = Step::lock(&[line]).customer("ann").of(order);
     let repository = backend.row_lock();
     repository.apply_order(request).await
 }

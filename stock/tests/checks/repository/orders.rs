@@ -6,16 +6,15 @@ mod retries;
 use std::sync::{Arc, Mutex};
 
 use macro_rules_attribute::apply;
-use stock::internals::domain::{OrderRequest, Verb};
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::{BoxFuture, Job, JobResult, StockRepository};
 use stock::internals::store::Store;
-use stock::{Answer, Change, Held, Hold, Operation, OrderId, PageSize, StockKey};
+use stock::{Answer, Change, Held, Hold, Operation, OrderId, PageSize, Request, StockKey};
 
 use super::{Subject, on_every_repository};
+use crate::support::orders::{Step, lock_lines};
 use crate::support::records::{
-    fresh_order, levels_of, lock, lock_lines, make_in_warehouses, quantity, reconciled_audit,
-    seconds,
+    fresh_order, levels_of, lock, make_in_warehouses, quantity, reconciled_audit, seconds,
 };
 
 /// An order of a test, with the repository that gets its requests.
@@ -32,16 +31,16 @@ impl<'a> Order<'a> {
         }
     }
 
-    fn request(&self, verb: Verb) -> OrderRequest {
-        OrderRequest::new(self.id.clone(), verb)
+    fn request(&self, verb: Step) -> Request {
+        verb.of(&self.id)
     }
 
-    async fn done(&self, verb: Verb) -> Answer {
+    async fn done(&self, verb: Step) -> Answer {
         let answer = self.repository.apply_order(self.request(verb)).await;
         answer.expect("carried out")
     }
 
-    async fn refused(&self, verb: Verb) -> RepositoryError {
+    async fn refused(&self, verb: Step) -> RepositoryError {
         let answer = self.repository.apply_order(self.request(verb)).await;
         answer.expect_err("refused")
     }
@@ -78,28 +77,28 @@ async fn paying_shipping_unlocking_or_refunding_an_order_moves_all_its_units(sub
     let [a, b] = two_records(subject, 10).await;
     let (order, other) = (Order::new(subject), Order::new(subject));
     other.done(lock_lines(&[(a, 1)])).await;
-    assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_not_found");
+    assert_eq!(order.refused(Step::RESERVE).await.code(), "hold_not_found");
     let too_many = order.refused(lock_lines(&[(a, 1), (b, 11)])).await;
     assert_eq!(too_many.code(), "insufficient_stock");
 
     let placed = order.done(lock_lines(&[(b, 3), (a, 1), (a, 1)])).await;
     assert_eq!(levels_of(&placed), [(7, 3, 0), (8, 2, 0), (7, 3, 0)]);
-    assert_eq!(order.refused(Verb::Deduct).await.code(), "hold_not_found");
-    let paid = order.done(Verb::Reserve).await;
+    assert_eq!(order.refused(Step::DEDUCT).await.code(), "hold_not_found");
+    let paid = order.done(Step::RESERVE).await;
     assert_eq!(keys_of(&paid), [a, b]);
     assert_eq!(levels_of(&paid), [(7, 1, 2), (7, 0, 3)]);
-    assert_eq!(order.refused(Verb::Unlock).await.code(), "hold_not_found");
+    assert_eq!(order.refused(Step::UNLOCK).await.code(), "hold_not_found");
 
     order.done(lock_lines(&[(b, 4)])).await;
     assert_eq!(
-        levels_of(&order.done(Verb::Deduct).await),
+        levels_of(&order.done(Step::DEDUCT).await),
         [(7, 1, 0), (3, 4, 0)]
     );
-    assert_eq!(order.refused(Verb::Release).await.code(), "hold_not_found");
-    assert_eq!(levels_of(&order.done(Verb::Unlock).await), [(7, 0, 0)]);
+    assert_eq!(order.refused(Step::RELEASE).await.code(), "hold_not_found");
+    assert_eq!(levels_of(&order.done(Step::UNLOCK).await), [(7, 0, 0)]);
 
-    other.done(Verb::Reserve).await;
-    assert_eq!(levels_of(&other.done(Verb::Release).await), [(8, 0, 0)]);
+    other.done(Step::RESERVE).await;
+    assert_eq!(levels_of(&other.done(Step::RELEASE).await), [(8, 0, 0)]);
     for key in [a, b] {
         assert_eq!(
             reconciled_audit(&subject.store, key).await.holds,
@@ -115,12 +114,12 @@ async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
     let order = Order::new(subject);
     order.done(lock_lines(&[(a, 1), (b, 2)])).await;
     order.expire(a).await;
-    for verb in [Verb::Reserve, Verb::Extend(seconds(60))] {
+    for verb in [Step::RESERVE, Step::extend(60)] {
         assert_eq!(order.refused(verb).await.code(), "hold_expired");
     }
     let single = lock(c, 3).order(order.id.clone());
     order.repository.change(single).await.expect("locked");
-    let extended = order.refused(Verb::Extend(seconds(60))).await;
+    let extended = order.refused(Step::extend(60)).await;
     assert_eq!(extended.code(), "hold_expired");
     let again = order.request(lock_lines(&[(b, 1)]));
     let first = order
@@ -131,22 +130,22 @@ async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
     order.expire(b).await;
     let repeated = order.repository.apply_order(again).await.expect("answered");
     assert_eq!((repeated.replayed, repeated.records), (true, first.records));
-    assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_expired");
+    assert_eq!(order.refused(Step::RESERVE).await.code(), "hold_expired");
     order.done(lock_lines(&[(c, 1)])).await;
-    assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_expired");
+    assert_eq!(order.refused(Step::RESERVE).await.code(), "hold_expired");
     order.done(lock_lines(&[(c, 2)])).await;
-    assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_expired");
-    assert_eq!(levels_of(&order.done(Verb::Unlock).await), [(10, 0, 0)]);
+    assert_eq!(order.refused(Step::RESERVE).await.code(), "hold_expired");
+    assert_eq!(levels_of(&order.done(Step::UNLOCK).await), [(10, 0, 0)]);
 
     let cancelled = Order::new(subject);
     cancelled.done(lock_lines(&[(a, 1), (b, 2)])).await;
     cancelled.expire(a).await;
-    assert_eq!(keys_of(&cancelled.done(Verb::Unlock).await), [b]);
+    assert_eq!(keys_of(&cancelled.done(Step::UNLOCK).await), [b]);
 
     let late = Order::new(subject);
     late.done(lock_lines(&[(a, 1)])).await;
     late.expire(a).await;
-    for verb in [Verb::Unlock, Verb::Release, Verb::Deduct] {
+    for verb in [Step::UNLOCK, Step::RELEASE, Step::DEDUCT] {
         let error = late.refused(verb).await;
         assert_eq!(error.code(), "hold_expired");
         assert!(error.to_string().contains("already been freed"), "{error}");
@@ -163,16 +162,16 @@ async fn extending_an_order_changes_its_expiry_and_moves_no_units(subject: &Subj
     let [sold_out, paid] = two_records(subject, 2).await;
     let order = Order::new(subject);
     order.done(lock_lines(&[(paid, 1)])).await;
-    order.done(Verb::Reserve).await;
+    order.done(Step::RESERVE).await;
     assert_eq!(
-        order.refused(Verb::Extend(seconds(60))).await.code(),
+        order.refused(Step::extend(60)).await.code(),
         "hold_not_found"
     );
     order.done(lock_lines(&[(sold_out, 2)])).await;
     let placed = order.hold(sold_out).await;
 
     assert_eq!(
-        levels_of(&order.done(Verb::Extend(seconds(90_000))).await),
+        levels_of(&order.done(Step::extend(90_000)).await),
         [(0, 2, 0)]
     );
     assert!(order.hold(sold_out).await.ends_at() > placed.ends_at());
@@ -181,7 +180,7 @@ async fn extending_an_order_changes_its_expiry_and_moves_no_units(subject: &Subj
         .apply(placed.expire().expect("it has a time"))
         .await;
     assert_eq!(stale.expect_err("extended").code(), "hold_changed");
-    order.done(Verb::Extend(seconds(600))).await;
+    order.done(Step::extend(600)).await;
     assert!(order.hold(sold_out).await.ends_at() < placed.ends_at());
 
     let log = subject
@@ -209,17 +208,16 @@ async fn replacing_a_cart_swaps_its_holds_and_cancelling_frees_all_its_units(sub
     let [a, b] = two_records(subject, 10).await;
     let order = Order::new(subject);
     order.done(lock_lines(&[(a, 2), (b, 1)])).await;
-    let mut cart = order.request(lock_lines(&[(b, 10)]));
-    cart.replace = true;
+    let cart = order.request(lock_lines(&[(b, 10)]).replace());
     let replaced = subject.repositories[0].apply_order(cart).await;
     assert_eq!(
         levels_of(&replaced.expect("replaced")),
         [(0, 10, 0), (10, 0, 0)]
     );
-    order.done(Verb::Reserve).await;
+    order.done(Step::RESERVE).await;
     order.done(lock_lines(&[(a, 1)])).await;
     let cancelled = subject.repositories[0]
-        .apply_order(order.request(Verb::Cancel))
+        .apply_order(order.request(Step::CANCEL))
         .await;
     assert_eq!(levels_of(&cancelled.expect("cancelled")), [(10, 0, 0); 2]);
 }
@@ -257,6 +255,6 @@ async fn paying_an_order_includes_a_hold_that_was_added_concurrently(subject: &S
         repository: subject.repositories[0].clone(),
         by: Mutex::new(Some(lock(b, 2).order(order.id.clone()))),
     };
-    let paid = overtaken.apply_order(order.request(Verb::Reserve)).await;
+    let paid = overtaken.apply_order(order.request(Step::RESERVE)).await;
     assert_eq!(levels_of(&paid.expect("paid")), [(9, 0, 1), (8, 0, 2)]);
 }

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use stock::internals::domain::{OrderLine, OrderRequest, Verb};
+use stock::internals::domain::{Portion, with_limit};
 use stock::internals::repository::{Engine, StockRepository as _};
-use stock::{Inventory, Line, NewRecord, PageSize, RecordName, Selection};
+use stock::{Inventory, Line, NewRecord, PageSize, RecordName, Request, Selection};
 use testkit::Mode;
 
 use crate::support::backends::{Backend, leased, sim_locks};
-use crate::support::records::{fresh_order, lock_lines, make_many, quantity};
+use crate::support::orders::{Step, line_in, lock_lines};
+use crate::support::records::{fresh_order, make_many, quantity};
 use crate::support::traffic::TrafficMeter;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -18,31 +19,29 @@ async fn an_order_and_a_payment_with_lines_take_three_round_trips_each() {
     let keys = make_many(backend.row_lock().as_ref(), 2, 10).await;
     let meter = TrafficMeter::start(&backend).await;
     let repository = Engine::group_commit(leased(&meter.url).await, Some(sim_locks()));
-    let statements_of = async |order: OrderRequest| {
+    let statements_of = async |order: Request| {
         let (answer, traffic) = meter.during(repository.apply_order(order)).await;
         answer.unwrap();
         traffic.statements
     };
     let order_id = fresh_order();
-    let round_trips = async |verb| statements_of(OrderRequest::new(order_id.clone(), verb)).await;
+    let round_trips = async |step: Step| statements_of(step.of(&order_id)).await;
     assert_eq!(
         round_trips(lock_lines(&[(keys[0], 1), (keys[1], 2)])).await,
         3
     );
     // A payment without lines first reads the holds.
-    assert_eq!(round_trips(Verb::Reserve).await, 4);
+    assert_eq!(round_trips(Step::RESERVE).await, 4);
 
-    let mut line = OrderLine::new(keys[0], quantity(1));
-    line.limit = Some(quantity(2));
-    let lines = vec![line, OrderLine::new(keys[1], quantity(1))];
-    let lock = Verb::Lock {
-        lines: lines.clone(),
-        expires_in: None,
-    };
-    let mut limited = OrderRequest::new(fresh_order(), lock);
-    limited.customer = Some("ann".to_owned());
-    let mut payment = OrderRequest::new(limited.order_id.clone(), Verb::Reserve);
-    payment.lines = Some(lines);
+    let order_id = fresh_order();
+    let lines = [
+        with_limit(line_in(&keys[..1], 1), quantity(2)),
+        line_in(&keys[1..2], 1),
+    ];
+    let limited = Step::lock(&lines).customer("ann").of(&order_id);
+    let payment = Step::RESERVE
+        .lines(lines.iter().map(Portion::of))
+        .of(&order_id);
     // The payment does not count the customer's units, because none was lost.
     for (request, round_trips) in [(limited, 3), (payment, 3)] {
         assert_eq!(statements_of(request).await, round_trips);

@@ -1,14 +1,13 @@
 //! Which requests for orders Redis takes, which wait for it, and which end the residence.
 
-use stock::internals::domain::{OrderLine, OrderRequest, Verb};
 use stock::internals::repository::StockRepository;
 use stock::{Change, Operation, Reason, Reference, StockKey};
 use testkit::RedisServer;
 
 use crate::support::backends::Backend;
+use crate::support::orders::{Step, line_in, lock_lines};
 use crate::support::records::{
-    fresh_order, levels_of, lock, lock_lines, make, make_in_warehouses, quantity, reconciled_audit,
-    seconds,
+    fresh_order, levels_of, lock, make, make_in_warehouses, quantity, reconciled_audit,
 };
 use crate::support::resident::open_lagging;
 
@@ -22,13 +21,11 @@ async fn an_order_still_queued_in_redis_can_be_paid_and_its_record_stays_residen
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open_lagging(&backend, &redis).await;
     let (key, order) = (make(&resident, 10).await, fresh_order());
-    let place = OrderRequest::new(order.clone(), lock_lines(&[(key, 2)]));
+    let place = lock_lines(&[(key, 2)]).of(&order);
     resident.apply_order(place).await.unwrap();
     assert_eq!(reconciled_audit(&backend.store, key).await.log.entries, 0);
 
-    let paid = resident
-        .apply_order(OrderRequest::new(order, Verb::Reserve))
-        .await;
+    let paid = resident.apply_order(Step::RESERVE.of(&order)).await;
     assert_eq!(levels_of(&paid.unwrap()), [(8, 0, 2)]);
     assert!(is_resident(&backend, key).await);
 }
@@ -56,17 +53,10 @@ async fn a_request_that_redis_cannot_queue_moves_its_record_back_to_the_database
         resident.change(change.clone()).await.unwrap();
         assert!(!is_resident(&backend, key).await, "{change:?}");
     }
-    let line = OrderLine::new(key, quantity(1)).warehouses([key.warehouse_id, other.warehouse_id]);
-    let anywhere = Verb::Lock {
-        lines: vec![line],
-        expires_in: None,
-    };
-    for verb in [anywhere, Verb::Extend(seconds(600))] {
+    let anywhere = Step::lock(&[line_in(&[key, other], 1)]);
+    for verb in [anywhere, Step::extend(600)] {
         make_resident().await;
-        resident
-            .apply_order(OrderRequest::new(order.clone(), verb.clone()))
-            .await
-            .unwrap();
+        resident.apply_order(verb.clone().of(&order)).await.unwrap();
         assert!(!is_resident(&backend, key).await, "{verb:?}");
     }
     let levels = reconciled_audit(&backend.store, key).await.record.levels;

@@ -6,6 +6,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use stock::{ChangeCursor, Code, Error, Inventory, Line, NewRecord, RecordName};
 
+use crate::support::backends::Backend;
+use crate::support::inventory::open;
 use crate::support::service::{Answer, Client, Running};
 
 const MAX: u64 = (1 << 53) - 1;
@@ -323,4 +325,27 @@ async fn rejected_creations_and_reads(both: &mut Both) {
         let answer = both.client.get(path).await;
         both.compare(error, answer);
     }
+}
+
+/// An empty list must not count as a call without lines, which moves all that the order holds.
+#[tokio::test]
+async fn an_order_call_with_no_lines_or_with_lines_that_it_cannot_have_is_rejected() {
+    let backend = Backend::sqlite().await;
+    let inventory = open(&backend).await;
+    inventory.create("TEE", 10).await.unwrap();
+    let order = inventory.order("42");
+    let (none, one) = (Vec::<Line>::new(), [("TEE", 1)]);
+    order.lock(one).await.unwrap();
+    for (result, words) in [
+        (order.lock(&none).await, "0 lines in one order"),
+        (order.lock(&none).replace().await, "unlock the order"),
+        (order.unlock().lines(&none).await, "0 lines in one order"),
+        (order.return_lines(&none).await, "0 lines in one order"),
+        (order.cancel().lines(one).await, "`lines` is only for"),
+    ] {
+        let error = result.unwrap_err();
+        assert_eq!(error.code(), "invalid_request");
+        assert!(error.to_string().contains(words), "{error}");
+    }
+    assert_eq!(inventory.get("TEE").await.unwrap().locked(), 1);
 }

@@ -1,10 +1,11 @@
 //! The limit of records in a whole order.
 
-use stock::internals::domain::{OrderRequest, Verb};
-use stock::{MAX_ORDER_RECORDS, Request, StockKey};
+use stock::{MAX_ORDER_RECORDS, RecordName, Request, StockKey};
 
 use crate::support::backends::Backend;
-use crate::support::records::{fresh_order, lock, lock_lines, seconds};
+use crate::support::inventory;
+use crate::support::orders::{Step, lock_lines};
+use crate::support::records::{fresh_order, lock};
 
 #[tokio::test]
 async fn an_order_locks_at_most_500_records_and_moves_at_most_1000() {
@@ -17,13 +18,19 @@ async fn an_order_locks_at_most_500_records_and_moves_at_most_1000() {
         )
         .await;
     let (repository, order) = (backend.row_lock(), fresh_order());
-    let send = |verb| repository.apply_order(OrderRequest::new(order.clone(), verb));
+    let send = |step: Step| repository.apply_order(step.of(&order));
     let lines: Vec<_> = (0..=500)
         .map(|variant| (StockKey::new(variant, 0).unwrap(), 1))
         .collect();
     let (most, one_more) = lines.split_at(MAX_ORDER_RECORDS);
 
-    let error = send(lock_lines(&lines)).await.unwrap_err();
+    let inventory = inventory::open(&backend).await;
+    let too_many = (0..=500).map(|variant| (RecordName::variant(variant), 1));
+    let error = inventory
+        .order(order.as_str())
+        .lock(too_many)
+        .await
+        .unwrap_err();
     assert_eq!(
         error.to_string(),
         "501 lines in one order; expected 1 to 500"
@@ -31,26 +38,19 @@ async fn an_order_locks_at_most_500_records_and_moves_at_most_1000() {
     send(lock_lines(most)).await.unwrap();
     let error = send(lock_lines(one_more)).await.unwrap_err();
     assert_eq!(error.code(), "invalid_request");
-    assert_eq!(
-        send(Verb::Extend(seconds(600)))
-            .await
-            .unwrap()
-            .records
-            .len(),
-        500
-    );
+    assert_eq!(send(Step::extend(600)).await.unwrap().records.len(), 500);
 
     // Baskets know no limit, and neither do locks that wait in Redis.
     let line = |variant| lock(StockKey::new(variant, 0).unwrap(), 1).order(order.clone());
     let basket = Request::batch((500..1_000).map(line).collect());
     repository.apply(basket).await.unwrap();
-    assert_eq!(send(Verb::Reserve).await.unwrap().records.len(), 1_000);
+    assert_eq!(send(Step::RESERVE).await.unwrap().records.len(), 1_000);
 
     for variants in [0..1_000, 1_000..1_001] {
         let basket = Request::batch(variants.map(line).collect());
         repository.apply(basket).await.unwrap();
     }
-    let error = send(Verb::Unlock).await.unwrap_err().to_string();
+    let error = send(Step::UNLOCK).await.unwrap_err().to_string();
     for part in ["1001 records in order", "at most 1000", "Use baskets"] {
         assert!(error.contains(part), "{error}");
     }

@@ -1,36 +1,30 @@
 //! The lines of orders: their warehouses, and late payments.
 
 use macro_rules_attribute::apply;
-use stock::internals::domain::{OrderLine, OrderRequest, Verb};
+use stock::internals::domain::{Portion, with_limit};
 use stock::internals::repository::RepositoryError;
-use stock::{Answer, Change, Held, Operation, StockKey};
+use stock::{Answer, Change, Held, Operation, Request, StockKey};
 
 use super::{Order, keys_of, two_records};
 use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};
+use crate::support::orders::{Step, line_in, lock_lines};
 use crate::support::records::{
-    fresh_key, levels_of, lock_lines, make_in_warehouses, quantity, reconciled_audit, seconds,
+    fresh_key, levels_of, make_in_warehouses, quantity, reconciled_audit,
 };
 
 impl Order<'_> {
-    async fn place(&self, lines: &[OrderLine]) -> Answer {
-        let verb = Verb::Lock {
-            lines: lines.into(),
-            expires_in: Some(seconds(3_600)),
-        };
-        self.done(verb).await
+    async fn place(&self, lines: &[Change]) -> Answer {
+        self.done(Step::lock(lines).expires_in(3_600)).await
     }
 
-    fn request_with(&self, verb: Verb, lines: &[OrderLine]) -> OrderRequest {
-        let mut request = self.request(verb);
-        request.lines = Some(lines.into());
-        request
+    fn request_with(&self, verb: Step, lines: &[Change]) -> Request {
+        self.request(verb.lines(lines.iter().map(Portion::of)))
     }
 }
 
-/// A line for the warehouses of these records of one variant.
-fn line_in(keys: &[StockKey], units: u64) -> OrderLine {
-    let warehouses = keys.iter().map(|key| key.warehouse_id);
-    OrderLine::new(keys[0], quantity(units)).warehouses(warehouses)
+/// Units of this record's variant, from any warehouse.
+fn anywhere(key: StockKey, units: u64) -> Portion {
+    Portion::of(&line_in(&[key], units)).in_any_warehouse()
 }
 
 /// The first warehouse with the whole quantity gets the hold. A repeat is never decided again.
@@ -39,19 +33,13 @@ async fn an_order_line_is_locked_in_the_first_warehouse_with_enough_units(subjec
     let repository = subject.repository();
     let [near, middle, far] = make_in_warehouses(repository, [2, 6, 9]).await;
     let missing = StockKey::new(near.variant_id.get(), 77).expect("small");
-    let line = |units| {
-        let warehouses = [missing, near, middle, far].map(|key| key.warehouse_id);
-        OrderLine::new(near, quantity(units)).warehouses(warehouses)
-    };
-    let lines = |lines: &[OrderLine]| Verb::Lock {
-        lines: lines.into(),
-        expires_in: None,
-    };
+    let line = |units| line_in(&[missing, near, middle, far], units);
+    let lines = Step::lock;
     let order = Order::new(subject);
     let error = order.refused(lines(&[line(10)])).await;
     assert_eq!(error.code(), "insufficient_stock", "lines are not split");
     assert!(error.to_string().contains("more than 9"), "{error}");
-    let nowhere = OrderLine::new(fresh_key(), quantity(1)).warehouses(line(1).warehouse_ids);
+    let nowhere = line_in(&[fresh_key(), near, middle, far], 1);
     assert_eq!(order.refused(lines(&[nowhere])).await.code(), "not_found");
 
     let request = order.request(lines(&[line(4), line(3), line(1).keep(quantity(5))]));
@@ -69,7 +57,7 @@ async fn an_order_line_is_locked_in_the_first_warehouse_with_enough_units(subjec
         .expect("answered");
     assert_eq!((again.replayed, again.records), (true, first.records));
 
-    let reversed = line(4).warehouses([far, middle].map(|key| key.warehouse_id));
+    let reversed = line_in(&[far, middle], 4);
     for other in [
         [line(4), line(3), line(1)],
         [reversed, line(3), line(1).keep(quantity(5))],
@@ -100,14 +88,14 @@ async fn an_order_line_leaves_the_units_needed_by_a_line_with_fewer_warehouses(s
     ];
     assert_eq!(keys_of(&order.place(&lines).await), [far, near]);
 
-    let pay = order.request_with(Verb::Reserve, &lines);
+    let pay = order.request_with(Step::RESERVE, &lines);
     let paid = repository.apply_order(pay.clone()).await.expect("paid");
     assert_eq!(levels_of(&paid), [(1, 0, 2), (8, 0, 2)]);
     let again = repository.apply_order(pay).await.expect("answered");
     assert_eq!((again.replayed, again.records), (true, paid.records));
 
-    let anywhere = line_in(&[near], 2).warehouses([]);
-    let ship = order.request_with(Verb::Deduct, &[anywhere, line_in(&[near], 2)]);
+    let shipped = [anywhere(near, 2), Portion::of(&line_in(&[near], 2))];
+    let ship = order.request(Step::DEDUCT.lines(shipped));
     let shipped = repository.apply_order(ship).await.expect("shipped");
     assert_eq!(levels_of(&shipped), [(1, 0, 0), (8, 0, 0)]);
     for key in [near, far] {
@@ -126,7 +114,7 @@ async fn a_late_payment_leaves_the_units_needed_by_a_line_with_fewer_warehouses(
     order.expire(near).await;
     Order::new(subject).place(&[line_in(&[near], 1)]).await;
 
-    let pay = order.request_with(Verb::Reserve, &lines);
+    let pay = order.request_with(Step::RESERVE, &lines);
     let paid = repository.apply_order(pay).await.expect("paid");
     assert_eq!(keys_of(&paid), [near, near, far, far]);
     for key in [near, far] {
@@ -142,7 +130,7 @@ async fn a_payment_uses_the_warehouses_in_which_its_order_lines_were_locked(subj
     let order = Order::new(subject);
     let lines = [line_in(&[a, c, d], 1), line_in(&[a, b], 1)];
     assert_eq!(keys_of(&order.place(&lines).await), [a, b]);
-    let pay = order.request_with(Verb::Reserve, &lines);
+    let pay = order.request_with(Step::RESERVE, &lines);
     let paid = repository.apply_order(pay).await.expect("paid");
     assert_eq!(keys_of(&paid), [a, b]);
 }
@@ -160,7 +148,7 @@ async fn a_late_payment_reclaims_units_where_they_expired_and_were_not_replaced(
     order.place(&[line_in(&[middle], 1)]).await;
     order.expire(near).await;
 
-    let pay = order.request_with(Verb::Reserve, &[line_in(&[near], 2).warehouses([])]);
+    let pay = order.request(Step::RESERVE.lines([anywhere(near, 2)]));
     let paid = repository.apply_order(pay).await.expect("paid");
     assert_eq!(keys_of(&paid), [middle, near, near]);
 }
@@ -175,12 +163,12 @@ async fn an_order_needs_lines_even_after_late_payments_have_reclaimed_its_units(
     order.place(&lines).await;
     order.expire(near).await;
     for key in [near, far] {
-        assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_expired");
-        let pay = order.request_with(Verb::Reserve, &[line_in(&[key], 1)]);
+        assert_eq!(order.refused(Step::RESERVE).await.code(), "hold_expired");
+        let pay = order.request_with(Step::RESERVE, &[line_in(&[key], 1)]);
         repository.apply_order(pay).await.expect("paid");
     }
-    assert_eq!(order.refused(Verb::Reserve).await.code(), "hold_expired");
-    let rest = order.request_with(Verb::Reserve, &lines[1..]);
+    assert_eq!(order.refused(Step::RESERVE).await.code(), "hold_expired");
+    let rest = order.request_with(Step::RESERVE, &lines[1..]);
     let paid = repository.apply_order(rest).await.expect("paid");
     assert_eq!(keys_of(&paid), [other_item]);
 }
@@ -194,18 +182,12 @@ async fn a_late_payment_obeys_the_customer_limit_and_can_be_shipped_and_returned
     let [a, b] = two_records(subject, 10).await;
     let [order, other] = [Order::new(subject), Order::new(subject)];
     let place = async |order: &Order<'_>, key| {
-        let mut line = OrderLine::new(key, quantity(2));
-        line.limit = Some(quantity(3));
-        let mut request = order.request(Verb::Lock {
-            lines: vec![line],
-            expires_in: Some(seconds(3_600)),
-        });
-        request.customer = Some("ann".to_owned());
+        let line = with_limit(line_in(&[key], 2), quantity(3));
+        let request = order.request(Step::lock(&[line]).expires_in(3_600).customer("ann"));
         subject.repository().apply_order(request).await
     };
-    let send = async |verb, units| {
-        let mut request = order.request(verb);
-        request.lines = Some(vec![OrderLine::new(a, quantity(units)).warehouses([])]);
+    let send = async |verb: Step, units| {
+        let request = order.request(verb.lines([anywhere(a, units)]));
         subject.repository().apply_order(request).await
     };
     let is_limit = |error: RepositoryError| error.to_string().contains("the limit is 3");
@@ -214,18 +196,18 @@ async fn a_late_payment_obeys_the_customer_limit_and_can_be_shipped_and_returned
     assert!(place(&other, b).await.is_err_and(is_limit));
     order.expire(a).await;
     place(&other, b).await.expect("locked");
-    assert!(send(Verb::Reserve, 2).await.is_err_and(is_limit));
-    other.done(Verb::Unlock).await;
-    let paid = send(Verb::Reserve, 2).await.expect("paid");
+    assert!(send(Step::RESERVE, 2).await.is_err_and(is_limit));
+    other.done(Step::UNLOCK).await;
+    let paid = send(Step::RESERVE, 2).await.expect("paid");
     assert_eq!(levels_of(&paid), [(8, 2, 0), (8, 0, 2)]);
-    let twice = send(Verb::Reserve, 2).await.expect_err("paid");
+    let twice = send(Step::RESERVE, 2).await.expect_err("paid");
     assert_eq!(twice.code(), "hold_exceeded");
     assert!(is_limit(order.refused(lock_lines(&[(b, 2)])).await));
 
-    send(Verb::Deduct, 1).await.expect("shipped");
-    let returned = send(Verb::Return, 1).await.expect("returned");
+    send(Step::DEDUCT, 1).await.expect("shipped");
+    let returned = send(Step::RETURN, 1).await.expect("returned");
     assert_eq!(levels_of(&returned), [(9, 0, 1)]);
-    let twice = send(Verb::Return, 1).await.expect_err("returned");
+    let twice = send(Step::RETURN, 1).await.expect_err("returned");
     assert_eq!(twice.code(), "hold_exceeded");
     place(&other, b).await.expect("within the limit");
     reconciled_audit(&subject.store, a).await;
@@ -240,9 +222,7 @@ async fn of_simultaneous_late_payments_only_one_takes_units(subject: &Subject) {
     order.expire(keys[0]).await;
     let notices = subject.repositories.iter().cycle().zip(keys.iter().cycle());
     let notices = notices.take(6).map(|(repository, key)| {
-        let mut request = order.request(Verb::Reserve);
-        request.lines = Some(vec![OrderLine::new(*key, quantity(2))]);
-        repository.apply_order(request)
+        repository.apply_order(order.request_with(Step::RESERVE, &[line_in(&[*key], 2)]))
     });
     let answers = futures_util::future::join_all(notices).await;
     let mut refusals = answers.iter().filter_map(|answer| answer.as_ref().err());

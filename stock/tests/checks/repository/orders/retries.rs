@@ -1,12 +1,12 @@
 //! Retries of requests for whole orders.
 
 use macro_rules_attribute::apply;
-use stock::internals::domain::{OrderLine, Verb};
-use stock::{Change, Operation, Reason, Request};
+use stock::{Change, Note, Operation, Reason, Request};
 
 use super::{Order, two_records};
 use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};
-use crate::support::records::{lock_lines, make, quantity, reconciled_audit, seconds};
+use crate::support::orders::{Step, line_in, lock_lines};
+use crate::support::records::{make, quantity, reconciled_audit};
 
 /// A repeated request moves nothing, even if the order has changed since. Another request under the
 /// id is a conflict.
@@ -18,7 +18,7 @@ async fn a_retried_order_request_gets_its_first_response_even_if_the_order_chang
     let [a, b] = two_records(subject, 10).await;
     let order = Order::new(subject);
     order.done(lock_lines(&[(a, 2)])).await;
-    let pay = order.request(Verb::Reserve);
+    let pay = order.request(Step::RESERVE);
     let first = repository.apply_order(pay.clone()).await.expect("paid");
     for more in [None, Some(b), Some(a)] {
         if let Some(key) = more {
@@ -28,13 +28,13 @@ async fn a_retried_order_request_gets_its_first_response_even_if_the_order_chang
         assert_eq!((again.replayed, &again.records), (true, &first.records));
     }
 
-    let mut with_reason = pay.clone();
-    with_reason.reason = Some(Reason::new("paid").expect("short"));
+    let mut note = Note::default();
+    note.reason = Some(Reason::new("paid").expect("short"));
     for other in [
-        with_reason,
-        order.request(Verb::Unlock),
-        order.request(Verb::Extend(seconds(60))),
-        Order::new(subject).request(Verb::Reserve),
+        Step::RESERVE.with_note(&order.id, note),
+        order.request(Step::UNLOCK),
+        order.request(Step::extend(60)),
+        Order::new(subject).request(Step::RESERVE),
     ] {
         let other = repository
             .apply_order(other.id(pay.request_id.clone()))
@@ -61,20 +61,8 @@ async fn a_retried_order_request_gets_its_first_response_even_if_the_order_chang
 async fn concurrent_duplicates_of_an_order_request_are_applied_once(subject: &Subject) {
     let (key, order) = (make(subject.repository(), 3).await, Order::new(subject));
     let [a, b] = two_records(subject, 3).await;
-    let lines = vec![
-        OrderLine::new(key, quantity(3)),
-        OrderLine::new(a, quantity(3)).warehouses([a.warehouse_id, b.warehouse_id]),
-    ];
-    let place = Verb::Lock {
-        lines,
-        expires_in: None,
-    };
-    for verb in [
-        place,
-        Verb::Extend(seconds(600)),
-        Verb::Reserve,
-        Verb::Deduct,
-    ] {
+    let place = Step::lock(&[line_in(&[key], 3), line_in(&[a, b], 3)]);
+    for verb in [place, Step::extend(600), Step::RESERVE, Step::DEDUCT] {
         let (request, mut senders) = (order.request(verb), tokio::task::JoinSet::new());
         for repository in subject.repositories.iter().cycle().take(6) {
             let (repository, request) = (repository.clone(), request.clone());

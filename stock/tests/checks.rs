@@ -2,7 +2,7 @@
 //!
 //! In `copy`, `database`, `feed` and `repository`, an attribute turns a check into tests. Their
 //! names end with the tier and the setup, such as
-//! `a_transfer_between_warehouses_is_atomic_and_idempotent::servers::row_lock`. The checks in
+//! `concurrent_duplicates_of_a_request_are_applied_once::servers::row_lock`. The checks in
 //! `clusters` have their tiers inside, and those in `transcripts` are text. Those in the other
 //! files take arguments, and the tests of the tiers call them.
 

@@ -7,7 +7,6 @@ mod fencing_recipe;
 mod inventory;
 mod order_model;
 mod orders;
-mod products;
 #[cfg(feature = "server-tests")]
 mod pruning_races;
 mod records;

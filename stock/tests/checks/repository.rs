@@ -1,4 +1,5 @@
-//! The checks that every repository must pass, on every database.
+//! The races that every repository must survive, on every database. The transcripts check requests
+//! that follow one another.
 
 mod batches;
 mod holds;
@@ -6,7 +7,6 @@ pub(crate) mod operations;
 mod orders;
 mod requests;
 pub(crate) mod setups;
-mod write_offs;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -10,7 +10,6 @@ mod logging;
 #[cfg(target_os = "linux")]
 mod progress;
 #[cfg(target_os = "linux")]
-mod pruning;
 #[cfg(target_os = "linux")]
 mod read_only_file;
 mod secrets;

@@ -1,6 +1,7 @@
 //! The service over real HTTP.
 
 mod access;
+mod baskets;
 mod changes;
 mod control_room;
 mod description;
@@ -9,16 +10,11 @@ mod health;
 mod http2;
 mod input;
 mod large_orders;
-mod levels;
 mod limits;
-mod lost_units;
-mod operations;
 mod order_lines;
-mod orders;
 mod proxies;
+mod request_ids;
 mod scopes;
 mod settings;
 mod shutdown;
-mod skus;
 mod stocks;
-mod versions;

@@ -17,10 +17,7 @@ pub(crate) struct Step {
 impl Step {
     pub(crate) const RESERVE: Self = Self::new(OrderKind::move_all(Movement::Reserve));
     pub(crate) const UNLOCK: Self = Self::new(OrderKind::move_all(Movement::Unlock));
-    pub(crate) const RELEASE: Self = Self::new(OrderKind::move_all(Movement::Release));
     pub(crate) const DEDUCT: Self = Self::new(OrderKind::move_all(Movement::Deduct));
-    pub(crate) const RETURN: Self = Self::new(OrderKind::Return { lines: Vec::new() });
-    pub(crate) const CANCEL: Self = Self::new(OrderKind::Cancel);
 
     const fn new(kind: OrderKind) -> Self {
         let locks = Vec::new();
@@ -51,12 +48,6 @@ impl Step {
     pub(crate) fn customer(mut self, customer: &str) -> Self {
         let customer = Some(Customer::new(customer).expect("valid"));
         self.kind = OrderKind::Lock { customer };
-        self
-    }
-
-    /// Makes a lock replace the cart.
-    pub(crate) fn replace(mut self) -> Self {
-        self.kind = OrderKind::Replace { customer: None };
         self
     }
 

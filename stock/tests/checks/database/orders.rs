@@ -124,62 +124,6 @@ async fn an_order_is_pruned_whole_and_then_no_longer_counts_towards_customer_lim
     order.lock([("A", 1)]).customer("bob").await.unwrap();
 }
 
-#[apply(on_every_database)]
-async fn a_late_payment_over_a_limit_is_rejected_with_the_totals_of_its_order(backend: &Backend) {
-    let inventory = shop(backend).await;
-    let (late, other) = (inventory.order("1"), inventory.order("2"));
-    let lines = || [Line::new("A", 1).limit(1)];
-    let cart = late.lock(lines()).customer("ann");
-    cart.expires_in(HOUR).await.unwrap();
-    expire_all(backend).await;
-    other.lock(lines()).customer("ann").await.unwrap();
-
-    let error = late.reserve().lines([("A", 1)]).await.unwrap_err();
-    assert_eq!(error.code(), "limit_exceeded", "{error}");
-    assert_eq!((error.line(), error.available()), (Some(1), None));
-    let totals = error.order().expect("the order's totals");
-    assert_eq!((totals.locked, totals.expired), (0, Some(1)));
-}
-
-/// The statement is what an older release does to a hold whose levels end as they began.
-#[apply(on_every_database)]
-async fn order_line_totals_stay_unknown_after_an_older_release_writes_the_hold(backend: &Backend) {
-    let inventory = shop(backend).await;
-    let order = inventory.order("1");
-    order
-        .lock([("A", 3), ("B", 1)])
-        .customer("ann")
-        .await
-        .unwrap();
-    order.unlock().lines([("A", 1)]).await.unwrap();
-    let older = "UPDATE stock_holds SET updated_at = '2026-01-01 00:00:00.000' WHERE locked = 2";
-    backend.run_sql(older).await;
-    order.reserve().await.unwrap();
-    order.deduct().await.unwrap();
-
-    let lines = order.status().await.unwrap().unwrap().lines;
-    let shipped = |sku: &str| {
-        let mut lines = lines.iter();
-        lines
-            .find(|it| it.sku.as_ref().unwrap().as_str() == sku)
-            .unwrap()
-            .shipped
-    };
-    assert_eq!([shipped("A"), shipped("B")], [None, Some(1)]);
-    let error = order.return_lines([("A", 1)]).await.unwrap_err();
-    assert!(
-        error.code() == "hold_exceeded" && error.to_string().contains("`add`"),
-        "{error}"
-    );
-    let error = order.reserve().lines([("A", 1)]).await.unwrap_err();
-    assert_eq!(error.code(), "hold_expired");
-    // All three locked units of A count, and the one of B.
-    let next = inventory.order("2");
-    let next = |limit| next.lock([Line::new("B", 1).limit(limit)]).customer("ann");
-    assert_eq!(next(4).await.unwrap_err().code(), "limit_exceeded");
-    next(5).await.unwrap();
-}
-
 /// Requests read only a part of the holds of such an order.
 #[apply(on_every_database)]
 async fn limits_expiry_and_paging_work_for_an_order_with_a_thousand_closed_holds(

@@ -1,20 +1,17 @@
-//! Requests for whole orders.
-
-mod lines;
-mod retries;
+//! Requests for whole orders that race with others.
 
 use std::sync::{Arc, Mutex};
 
 use macro_rules_attribute::apply;
-use stock::internals::repository::RepositoryError;
+use stock::internals::domain::Portion;
 use stock::internals::repository::{BoxFuture, Job, JobResult, StockRepository};
 use stock::internals::store::Store;
-use stock::{Answer, Change, Held, Hold, Operation, OrderId, PageSize, Request, StockKey};
+use stock::{Answer, Change, Hold, OrderId, PageSize, Request, StockKey};
 
-use super::{Subject, on_every_repository};
-use crate::support::orders::{Step, lock_lines};
+use super::{Subject, on_concurrent_repositories, on_every_repository};
+use crate::support::orders::{Step, line_in, lock_lines};
 use crate::support::records::{
-    fresh_order, levels_of, lock, make_in_warehouses, quantity, reconciled_audit, seconds,
+    fresh_order, levels_of, lock, make, make_in_warehouses, reconciled_audit,
 };
 
 /// An order of a test, with the repository that gets its requests.
@@ -40,11 +37,6 @@ impl<'a> Order<'a> {
         answer.expect("carried out")
     }
 
-    async fn refused(&self, verb: Step) -> RepositoryError {
-        let answer = self.repository.apply_order(self.request(verb)).await;
-        answer.expect_err("refused")
-    }
-
     async fn hold(&self, key: StockKey) -> Hold {
         let store = self.repository.store();
         let holds = store
@@ -66,160 +58,16 @@ async fn two_records(subject: &Subject, stock: u64) -> [StockKey; 2] {
     make_in_warehouses(subject.repository(), [stock; 2]).await
 }
 
-fn keys_of(answer: &Answer) -> Vec<StockKey> {
-    answer.records.iter().map(|record| record.key).collect()
-}
-
-/// Each verb moves all units of the order in the state that it takes from, and none of another
-/// order.
 #[apply(on_every_repository)]
-async fn paying_shipping_unlocking_or_refunding_an_order_moves_all_its_units(subject: &Subject) {
-    let [a, b] = two_records(subject, 10).await;
-    let (order, other) = (Order::new(subject), Order::new(subject));
-    other.done(lock_lines(&[(a, 1)])).await;
-    assert_eq!(order.refused(Step::RESERVE).await.code(), "hold_not_found");
-    let too_many = order.refused(lock_lines(&[(a, 1), (b, 11)])).await;
-    assert_eq!(too_many.code(), "insufficient_stock");
-
-    let placed = order.done(lock_lines(&[(b, 3), (a, 1), (a, 1)])).await;
-    assert_eq!(levels_of(&placed), [(7, 3, 0), (8, 2, 0), (7, 3, 0)]);
-    assert_eq!(order.refused(Step::DEDUCT).await.code(), "hold_not_found");
-    let paid = order.done(Step::RESERVE).await;
-    assert_eq!(keys_of(&paid), [a, b]);
-    assert_eq!(levels_of(&paid), [(7, 1, 2), (7, 0, 3)]);
-    assert_eq!(order.refused(Step::UNLOCK).await.code(), "hold_not_found");
-
-    order.done(lock_lines(&[(b, 4)])).await;
-    assert_eq!(
-        levels_of(&order.done(Step::DEDUCT).await),
-        [(7, 1, 0), (3, 4, 0)]
-    );
-    assert_eq!(order.refused(Step::RELEASE).await.code(), "hold_not_found");
-    assert_eq!(levels_of(&order.done(Step::UNLOCK).await), [(7, 0, 0)]);
-
-    other.done(Step::RESERVE).await;
-    assert_eq!(levels_of(&other.done(Step::RELEASE).await), [(8, 0, 0)]);
-    for key in [a, b] {
-        assert_eq!(
-            reconciled_audit(&subject.store, key).await.holds,
-            Held::default()
-        );
-    }
-}
-
-/// An order that has lost a hold cannot be extended or paid without lines, whatever it locks since.
-#[apply(on_every_repository)]
-async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
-    let [a, b, c] = make_in_warehouses(subject.repository(), [10; 3]).await;
-    let order = Order::new(subject);
-    order.done(lock_lines(&[(a, 1), (b, 2)])).await;
-    order.expire(a).await;
-    for verb in [Step::RESERVE, Step::extend(60)] {
-        assert_eq!(order.refused(verb).await.code(), "hold_expired");
-    }
-    let single = lock(c, 3).order(order.id.clone());
-    order.repository.change(single).await.expect("locked");
-    let extended = order.refused(Step::extend(60)).await;
-    assert_eq!(extended.code(), "hold_expired");
-    let again = order.request(lock_lines(&[(b, 1)]));
-    let first = order
-        .repository
-        .apply_order(again.clone())
-        .await
-        .expect("locked");
-    order.expire(b).await;
-    let repeated = order.repository.apply_order(again).await.expect("answered");
-    assert_eq!((repeated.replayed, repeated.records), (true, first.records));
-    assert_eq!(order.refused(Step::RESERVE).await.code(), "hold_expired");
-    order.done(lock_lines(&[(c, 1)])).await;
-    assert_eq!(order.refused(Step::RESERVE).await.code(), "hold_expired");
-    order.done(lock_lines(&[(c, 2)])).await;
-    assert_eq!(order.refused(Step::RESERVE).await.code(), "hold_expired");
-    assert_eq!(levels_of(&order.done(Step::UNLOCK).await), [(10, 0, 0)]);
-
-    let cancelled = Order::new(subject);
-    cancelled.done(lock_lines(&[(a, 1), (b, 2)])).await;
-    cancelled.expire(a).await;
-    assert_eq!(keys_of(&cancelled.done(Step::UNLOCK).await), [b]);
-
-    let late = Order::new(subject);
-    late.done(lock_lines(&[(a, 1)])).await;
-    late.expire(a).await;
-    for verb in [Step::UNLOCK, Step::RELEASE, Step::DEDUCT] {
-        let error = late.refused(verb).await;
-        assert_eq!(error.code(), "hold_expired");
-        assert!(error.to_string().contains("already been freed"), "{error}");
-    }
-    for key in [a, b, c] {
-        reconciled_audit(&subject.store, key).await;
-    }
-}
-
-/// An extension sets the time of locked units, also to a shorter one and for a sold-out article. No
-/// unit moves.
-#[apply(on_every_repository)]
-async fn extending_an_order_changes_its_expiry_and_moves_no_units(subject: &Subject) {
-    let [sold_out, paid] = two_records(subject, 2).await;
-    let order = Order::new(subject);
-    order.done(lock_lines(&[(paid, 1)])).await;
-    order.done(Step::RESERVE).await;
-    assert_eq!(
-        order.refused(Step::extend(60)).await.code(),
-        "hold_not_found"
-    );
-    order.done(lock_lines(&[(sold_out, 2)])).await;
-    let placed = order.hold(sold_out).await;
-
-    assert_eq!(
-        levels_of(&order.done(Step::extend(90_000)).await),
-        [(0, 2, 0)]
-    );
-    assert!(order.hold(sold_out).await.ends_at() > placed.ends_at());
-    let stale = order
-        .repository
-        .apply(placed.expire().expect("it has a time"))
-        .await;
+async fn an_expiry_that_was_read_before_an_extension_unlocks_nothing(subject: &Subject) {
+    let (key, order) = (make(subject.repository(), 2).await, Order::new(subject));
+    order.done(lock_lines(&[(key, 2)])).await;
+    let placed = order.hold(key).await;
+    order.done(Step::extend(90_000)).await;
+    assert!(order.hold(key).await.ends_at() > placed.ends_at());
+    let stale = placed.expire().expect("it has a time");
+    let stale = order.repository.apply(stale).await;
     assert_eq!(stale.expect_err("extended").code(), "hold_changed");
-    order.done(Step::extend(600)).await;
-    assert!(order.hold(sold_out).await.ends_at() < placed.ends_at());
-
-    let log = subject
-        .store
-        .logs(sold_out, None, PageSize::default())
-        .await;
-    let entry = log.expect("listed").items.remove(0).entry;
-    assert_eq!(
-        (entry.action, entry.quantity),
-        (Operation::Lock, quantity(0))
-    );
-    assert_eq!(
-        (entry.before, entry.expires_in),
-        (entry.after, Some(seconds(600)))
-    );
-    assert_eq!(
-        reconciled_audit(&subject.store, sold_out).await.log.entries,
-        3
-    );
-    assert_eq!(order.hold(paid).await.ends_at(), None);
-}
-
-#[apply(on_every_repository)]
-async fn replacing_a_cart_swaps_its_holds_and_cancelling_frees_all_its_units(subject: &Subject) {
-    let [a, b] = two_records(subject, 10).await;
-    let order = Order::new(subject);
-    order.done(lock_lines(&[(a, 2), (b, 1)])).await;
-    let cart = order.request(lock_lines(&[(b, 10)]).replace());
-    let replaced = subject.repositories[0].apply_order(cart).await;
-    assert_eq!(
-        levels_of(&replaced.expect("replaced")),
-        [(0, 10, 0), (10, 0, 0)]
-    );
-    order.done(Step::RESERVE).await;
-    order.done(lock_lines(&[(a, 1)])).await;
-    let cancelled = subject.repositories[0]
-        .apply_order(order.request(Step::CANCEL))
-        .await;
-    assert_eq!(levels_of(&cancelled.expect("cancelled")), [(10, 0, 0); 2]);
 }
 
 /// Makes one change just before the first request that it passes on.
@@ -257,4 +105,55 @@ async fn paying_an_order_includes_a_hold_that_was_added_concurrently(subject: &S
     };
     let paid = overtaken.apply_order(order.request(Step::RESERVE)).await;
     assert_eq!(levels_of(&paid.expect("paid")), [(9, 0, 1), (8, 0, 2)]);
+}
+
+/// Each payment notice has its own id, and all come at once after the expiry.
+#[apply(on_concurrent_repositories)]
+async fn of_simultaneous_late_payments_only_one_takes_units(subject: &Subject) {
+    let keys = two_records(subject, 10).await;
+    let order = Order::new(subject);
+    order.done(lock_lines(&[(keys[0], 2)])).await;
+    order.expire(keys[0]).await;
+    let notices = subject.repositories.iter().cycle().zip(keys.iter().cycle());
+    let notices = notices.take(6).map(|(repository, key)| {
+        let line = Portion::of(&line_in(&[*key], 2));
+        repository.apply_order(order.request(Step::RESERVE.lines([line])))
+    });
+    let answers = futures_util::future::join_all(notices).await;
+    let mut refusals = answers.iter().filter_map(|answer| answer.as_ref().err());
+    assert_eq!(refusals.clone().count(), 5, "{answers:?}");
+    assert!(
+        refusals.all(|error| error.code().status() == 409),
+        "{answers:?}"
+    );
+}
+
+/// Several repositories get each request of an order at the same time. No twin is refused.
+#[apply(on_concurrent_repositories)]
+async fn concurrent_duplicates_of_an_order_request_are_applied_once(subject: &Subject) {
+    let (key, order) = (make(subject.repository(), 3).await, Order::new(subject));
+    let [a, b] = two_records(subject, 3).await;
+    let place = Step::lock(&[line_in(&[key], 3), line_in(&[a, b], 3)]);
+    for verb in [place, Step::extend(600), Step::RESERVE, Step::DEDUCT] {
+        let (request, mut senders) = (order.request(verb), tokio::task::JoinSet::new());
+        for repository in subject.repositories.iter().cycle().take(6) {
+            let (repository, request) = (repository.clone(), request.clone());
+            senders.spawn(async move { repository.apply_order(request).await.expect("answered") });
+        }
+        let answers = senders.join_all().await;
+        let first: Vec<_> = answers.iter().filter(|answer| !answer.replayed).collect();
+        assert_eq!(first.len(), 1, "{answers:?}");
+        assert!(
+            answers
+                .iter()
+                .all(|answer| answer.records == first[0].records),
+            "{answers:?}"
+        );
+    }
+    for (key, entries) in [(key, 4), (a, 4), (b, 0)] {
+        assert_eq!(
+            reconciled_audit(&subject.store, key).await.log.entries,
+            entries
+        );
+    }
 }

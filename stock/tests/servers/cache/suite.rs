@@ -2,7 +2,7 @@
 
 use metrics_exporter_prometheus::PrometheusBuilder;
 
-use crate::checks::repository::operations::each_stock_operation_updates_the_levels_the_version_and_the_log;
+use crate::checks::repository::operations::concurrent_buyers_buy_each_unit_of_a_record_exactly_once;
 use crate::checks::repository::setups::servers::cached;
 use crate::support::cache::reads;
 use crate::support::own_process::own_process;
@@ -12,7 +12,9 @@ async fn the_cached_setup_of_the_repository_tests_serves_reads_from_the_cache() 
     own_process!();
     let figures = PrometheusBuilder::new().install_recorder().unwrap();
     cached(|subject| {
-        Box::pin(each_stock_operation_updates_the_levels_the_version_and_the_log(subject))
+        Box::pin(concurrent_buyers_buy_each_unit_of_a_record_exactly_once(
+            subject,
+        ))
     })
     .await;
     assert!(reads(&figures, "local") > 0);

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use serde_json::json;
-use stock::domain::operation::StockKey;
+use stock::StockKey;
 use testkit::{PATIENCE, Proxy, SqlServer, eventually};
 
 use crate::support::backends::{migrated, open};

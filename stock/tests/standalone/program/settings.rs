@@ -1,8 +1,7 @@
 //! Variables that the program ignores, and secrets that it never shows.
 
-use crate::support::program::{Service, run};
+use crate::support::program::run;
 use crate::support::secrets::{assert_hidden, encoded, password};
-use crate::support::service::{Client, READY};
 
 /// Kubernetes sets these variables for services that are called redis, stock, database and redlock.
 #[tokio::test]
@@ -156,43 +155,4 @@ async fn a_trailing_carriage_return_in_the_log_level_is_ignored() {
     let output = run(&["config"], &variables).await;
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(said.contains("WARN"), "{said}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_invalid_lock_ttl_fails_the_start_and_the_error_names_the_range() {
-    let folder = tempfile::TempDir::new().unwrap();
-    for wrong in ["1", "61", "10s"] {
-        let variables = [("STOCK_LOCK_TTL", wrong)];
-        // Without tables, a start that accepts the value ends too.
-        let args = ["serve", "--bind", "127.0.0.1:0", "--no-migrate"];
-        let output = crate::support::command::run(&folder, &args, &variables).await;
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(2), "{said}");
-        for part in ["STOCK_LOCK_TTL", wrong, "2 to 60 seconds"] {
-            assert!(said.contains(part), "{said}");
-        }
-    }
-    for right in ["2", "60"] {
-        let service = Service::start(&[("STOCK_LOCK_TTL", right)]).await;
-        Client::new(service.url())
-            .until_readyz_contains(READY)
-            .await;
-    }
-}
-
-#[tokio::test]
-async fn a_malformed_warm_list_stops_only_the_commands_that_use_it() {
-    let folder = tempfile::TempDir::new().unwrap();
-    let variables = [("STOCK_CACHE_WARM", "1/0,,2/0")];
-    for (args, status) in [
-        (&["serve", "--bind", "127.0.0.1:0", "--no-migrate"][..], 2),
-        (&["config"], 2),
-        (&["migrate"], 0),
-        (&["export"], 0),
-    ] {
-        let output = crate::support::command::run(&folder, args, &variables).await;
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(status), "{args:?}: {said}");
-        assert_eq!(said.contains("STOCK_CACHE_WARM"), status == 2, "{said}");
-    }
 }

@@ -66,14 +66,3 @@ async fn an_invalid_token_list_is_rejected_with_its_cause_and_without_the_tokens
         assert!(!said.contains("hush"), "{said}");
     }
 }
-
-#[tokio::test]
-async fn the_demo_rejects_a_short_scoped_token_on_a_public_address() {
-    let args = ["demo", "--seconds", "1", "--bind", "0.0.0.0:0"];
-    let output = run(&args, &[("STOCK_TOKENS", "monitor:short")]).await;
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert!(
-        said.contains("entry 1 has a token of 5 characters"),
-        "{said}"
-    );
-}

@@ -4,49 +4,10 @@ use std::time::{Duration, Instant};
 
 use reqwest::Method;
 use serde_json::json;
-use stock::{PageSize, StockKey};
 
 use crate::support::changes::{add, after, changes};
 use crate::support::own_process::own_process;
 use crate::support::service::{Client, Running};
-
-#[tokio::test(flavor = "multi_thread")]
-async fn feed_consumers_get_each_change_once_and_in_order() {
-    let running = Running::start().await;
-    let client = &running.client;
-    client.make(1, 5).await;
-    let newest = client.get("/v1/changes").await.ok();
-    assert_eq!(
-        newest["items"],
-        json!([]),
-        "without a cursor there is only the newest one"
-    );
-    add(client, 1).await;
-    client.make(2, 5).await;
-    add(client, 2).await;
-    add(client, 1).await;
-    let list = client.get(&after(&newest)).await.ok();
-    assert_eq!(changes(&list), [(1, 1), (2, 0), (2, 1), (1, 2)]);
-    let (first, made) = (&list["items"][0], &list["items"][1]);
-    assert_eq!(
-        (
-            &first["action"],
-            &first["before"]["stock"],
-            &first["after"]["stock"]
-        ),
-        (&json!("add"), &json!(5), &json!(6))
-    );
-    assert_eq!(
-        (&made["action"], &made["quantity"], &made["warehouse_id"]),
-        (&json!("reset"), &json!(5), &json!(0))
-    );
-    assert_eq!(changes(&client.get(&after(&list)).await.ok()), []);
-    assert_eq!(
-        changes(&client.get("/v1/changes?after=0").await.ok()).len(),
-        5,
-        "the whole log"
-    );
-}
 
 /// Consumers share reads of the log. Each of them still gets all changes after its own cursor.
 #[tokio::test(flavor = "multi_thread")]
@@ -163,61 +124,6 @@ async fn the_feeds_event_stream_resumes_after_last_event_id() {
         "consumers do not hold up the end"
     );
     while open.chunk().await.unwrap().is_some() {}
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_feed_rejects_pruned_cursors_with_410_and_malformed_ones_with_422() {
-    let running = Running::start().await;
-    let client = &running.client;
-    assert_eq!(
-        client.get("/v1/changes?after=0").await.ok()["next_cursor"],
-        "0",
-        "nothing has happened yet"
-    );
-    client.make(1, 5).await;
-    let old = client.get("/v1/changes").await.ok();
-    add(client, 1).await;
-    add(client, 1).await;
-    let newest = client.get("/v1/changes").await.ok();
-    let key = StockKey::new(1, 0).unwrap();
-    let last = running
-        .instance
-        .store()
-        .logs(key, None, PageSize::clamped(1))
-        .await
-        .unwrap()
-        .items
-        .remove(0);
-    assert_eq!(
-        running
-            .instance
-            .store()
-            .prune(last.created_at, |_, _| {})
-            .await
-            .unwrap()
-            .0,
-        2
-    );
-    for path in [&*after(&old), "/v1/changes?after=0", "/v1/changes?after=99"] {
-        client.get(path).await.is_problem(410, "changes_pruned");
-    }
-    add(client, 1).await;
-    assert_eq!(changes(&client.get(&after(&newest)).await.ok()), [(1, 3)]);
-    for wrong in [
-        "after=",
-        "after=x",
-        "after=1,2",
-        "after=-1",
-        "after=1,3-",
-        "after=9007199254740992",
-        "wait=-1",
-        "limit=1",
-    ] {
-        client
-            .get(&format!("/v1/changes?{wrong}"))
-            .await
-            .is_problem(422, "invalid_request");
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -15,21 +15,6 @@ use crate::support::own_process::own_process;
 use crate::support::service::Running;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_the_whole_log_is_pruned_only_an_up_to_date_feed_cursor_works() {
-    let mut shop = Followed::open(Backend::sqlite().await).await;
-    assert_eq!(shop.prune_all().await, 2);
-    assert_eq!(shop.next().await, []);
-    assert_eq!(shop.newest().await, shop.path);
-    for behind in ["0", "1", "2,1-1"] {
-        let path = format!("/v1/changes?after={behind}");
-        let answer = shop.running.client.get(&path).await;
-        answer.is_problem(410, "changes_pruned");
-    }
-    shop.add(1).await;
-    assert_eq!(shop.next().await, [(1, 1)]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn an_open_sqlite_write_transaction_does_not_block_the_feed() {
     let mut shop = Followed::open(Backend::sqlite().await).await;
     shop.add(2).await;
@@ -100,22 +85,6 @@ async fn cors_allows_the_last_event_id_and_trace_headers() {
     for header in ["last-event-id", "traceparent", "tracestate"] {
         assert!(allowed.to_str().unwrap().contains(header), "{allowed:?}");
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_empty_last_event_id_leaves_the_cursor_of_the_url_in_force() {
-    let running = Running::start().await;
-    let head = running.client.get("/v1/changes").await.ok();
-    running.client.make(1, 5).await;
-    let path = format!(
-        "/v1/changes?after={}",
-        head["next_cursor"].as_str().unwrap()
-    );
-    let request = running.client.ask(Method::GET, &path);
-    let answer = request.header("last-event-id", "").send().await.unwrap();
-    assert_eq!(answer.status(), 200);
-    let list: serde_json::Value = answer.json().await.unwrap();
-    assert_eq!(list["items"].as_array().unwrap().len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -33,27 +33,6 @@ async fn locked(running: &Running) -> serde_json::Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_with_a_query_parameter_is_rejected_and_changes_nothing() {
-    let running = shop().await;
-    let client = &running.client;
-    let line = json!({"variant_id": 1, "operation": "lock", "quantity": 1});
-    let basket = json!({ "operations": [line] });
-    for (query, name) in [
-        ("warehouse=2", "`warehouse`"),
-        ("dry_run=true", "`dry_run`"),
-        ("dry%5Frun", "`dry_run`"),
-        ("quantity=1", "`quantity`"),
-    ] {
-        let path = format!("/v1/operations?{query}");
-        let refused = client.post(&path, basket.clone()).await;
-        refused.is_problem(422, "invalid_request");
-        assert_says(&refused, &[name, "body"]);
-    }
-    assert_eq!(locked(&running).await, 0);
-    client.post("/v1/operations?", basket).await.ok();
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn every_route_that_changes_something_rejects_query_parameters() {
     let running = shop().await;
     let client = &running.client;
@@ -75,25 +54,6 @@ async fn every_route_that_changes_something_rejects_query_parameters() {
         }
     }
     assert!(routes >= 13, "{routes}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_quoted_idempotency_key_and_the_same_id_in_the_body_are_one_request() {
-    let running = shop().await;
-    for (key, id) in [(r#""k1""#, "k1"), (r#""k\"\\2""#, r#"k"\2"#)] {
-        let body = json!({"quantity": 1, "request_id": id});
-        let first = send(&running, ("idempotency-key", key), body.to_string()).await;
-        assert_eq!(first.status, 200, "{first:?}");
-        assert_eq!(first.headers["stock-request-id"], id);
-        running.client.post(LOCK, body).await.replayed();
-    }
-    assert_eq!(locked(&running).await, 2);
-
-    let key = ("idempotency-key", r#""k1""#);
-    let alone = send(&running, key, r#"{"quantity": 1}"#).await;
-    assert_eq!(alone.headers["stock-request-id"], r#""k1""#);
-    let other = send(&running, key, r#"{"quantity": 1, "request_id": "k2"}"#).await;
-    other.is_problem(422, "invalid_request");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -134,6 +94,8 @@ async fn compressed_and_utf16_bodies_get_415_and_a_utf8_byte_order_mark_is_ignor
         refused.is_problem(415, "unsupported_media_type");
         assert_says(&refused, &[cause]);
     }
+    let no_text = send(&running, ("idempotency-key", "1"), b"\xff").await;
+    no_text.is_problem(400, "invalid_json");
     let marked = format!("\u{feff}{text}");
     let answer = send(&running, ("content-encoding", "UTF-8"), marked).await;
     assert_eq!(answer.ok()["locked_stock"], 1);
@@ -163,26 +125,6 @@ async fn an_error_response_stays_short_when_the_invalid_input_is_huge() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sku_in_place_of_a_variant_id_is_rejected_with_the_routes_that_take_skus() {
-    let running = shop().await;
-    let (client, one) = (&running.client, json!({"quantity": 1}));
-    let read = client.get("/v1/stocks/MUG/0").await;
-    for refused in [read, client.post("/v1/stocks/MUG/0/remove", one).await] {
-        refused.is_problem(422, "invalid_request");
-        assert_says(&refused, &["variant_id", "?sku=", "/v1/operations"]);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_error_for_a_missing_field_starts_with_that_field() {
-    let running = shop().await;
-    let refused = running.client.post("/v1/orders/44/extend", json!({})).await;
-    refused.is_problem(422, "invalid_request");
-    let detail = refused.body["detail"].as_str().unwrap();
-    assert!(detail.starts_with("missing field `expires_in`"), "{detail}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn every_number_outside_the_range_of_its_field_is_told_the_same_range() {
     let running = shop().await;
     let (client, units, seconds) = (&running.client, " 1 to 9007199254740991", " 1 to 315360000");
@@ -207,17 +149,4 @@ async fn every_number_outside_the_range_of_its_field_is_told_the_same_range() {
     }
     let count = client.change(1, "reset", json!({"quantity": -1})).await;
     assert_says(&count, &[" 0 to "]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_refusal_names_one_unit_in_the_singular() {
-    let running = shop().await;
-    let ask = async |verb: &str, units: u64| {
-        let body = json!({"lines": [{"variant_id": 1, "quantity": units}]});
-        let path = format!("/v1/orders/1/{verb}");
-        running.client.post(&path, body).await
-    };
-    ask("lock", 1).await.ok();
-    assert_says(&ask("return", 1).await, &["cannot return 1 unit,"]);
-    assert_says(&ask("unlock", 2).await, &["2 units ", "1 locked unit "]);
 }

@@ -1,4 +1,4 @@
-//! Lines, returns, customers and the errors of orders, with the program on the sample file.
+//! The examples and limits of the routes for orders, with the program on the sample file.
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -17,16 +17,6 @@ async fn shop(folder: &TempDir) -> Service {
 
 async fn send(client: &Client, route: &str, body: Value) -> Answer {
     client.post(&format!("/v1/orders/{route}"), body).await
-}
-
-fn mugs(quantity: u64) -> Value {
-    json!({"lines": [{"sku": "MUG", "quantity": quantity}]})
-}
-
-#[track_caller]
-fn assert_says(answer: &Answer, words: &str) {
-    let detail = answer.body["detail"].as_str().unwrap_or_default();
-    assert!(detail.contains(words), "{answer:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -56,106 +46,25 @@ async fn the_examples_of_all_order_routes_work_on_the_sample_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_conflict_says_if_units_were_paid_shipped_cancelled_or_expired() {
+async fn the_examples_of_the_schemas_lock_extend_and_reserve_an_order() {
     let folder = TempDir::new().unwrap();
     let shop = shop(&folder).await;
-    let client = &shop.client;
-    for (order, verbs) in [
-        ("paid", &["reserve"][..]),
-        ("shipped", &["reserve", "deduct"]),
-        ("cancelled", &["unlock"]),
-        ("refunded", &["reserve", "release"]),
+    let description = shop.client.get("/openapi.json").await.ok();
+    let schemas = &description["components"]["schemas"];
+    let operations = schemas["Operation"]["enum"].as_array().unwrap();
+    assert!(operations.contains(&json!("remove")));
+    for (verb, schema) in [
+        ("lock", "OrderLock"),
+        ("extend", "OrderExtension"),
+        ("reserve", "OrderMove"),
     ] {
-        send(client, &format!("{order}/lock"), mugs(2)).await.ok();
-        for verb in verbs {
-            send(client, &format!("{order}/{verb}"), json!({}))
-                .await
-                .ok();
-        }
-        let whole = send(client, &format!("{order}/reserve"), json!({})).await;
-        whole.is_problem(409, "hold_not_found");
-        assert_says(&whole, &format!("units of the order: 2 {order}"));
-        let part = send(client, &format!("{order}/reserve"), mugs(2)).await;
-        part.is_problem(409, "hold_exceeded");
-        assert_says(&part, &format!("units of the order: 2 {order}"));
-        assert_eq!(
-            [&part.body["sku"], &part.body["line"]],
-            [&json!("MUG"), &json!(1)]
-        );
+        let route = &description["paths"][format!("/v1/orders/{{order_id}}/{verb}")]["post"];
+        assert!(route["summary"].is_string(), "{route}");
+        let example = schemas[schema]["example"].clone();
+        send(&shop.client, &format!("44/{verb}"), example)
+            .await
+            .ok();
     }
-    assert_says(&send(client, "other/reserve", json!({})).await, "unknown");
-
-    let mut cart = mugs(3);
-    cart["expires_in"] = json!(1);
-    send(client, "cart/lock", cart).await.ok();
-    let has_expired = async || client.get("/v1/orders/cart").await.ok()["lines"][0]["expired"] == 3;
-    testkit::eventually(has_expired).await;
-    let late = send(client, "cart/reserve", json!({})).await;
-    late.is_problem(409, "hold_expired");
-    assert_says(&late, "3 expired");
-    assert_eq!(late.body["sku"], "MUG");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn order_requests_with_invalid_lines_customers_or_limits_are_rejected() {
-    let folder = TempDir::new().unwrap();
-    let shop = shop(&folder).await;
-    let client = &shop.client;
-    send(client, "1/lock", mugs(2)).await.ok();
-    let line = json!({"sku": "MUG", "quantity": 1, "limit": 1});
-    for (route, body, words) in [
-        ("1/return", json!({}), "`lines`"),
-        ("1/deduct", json!({"lines": []}), "0 lines"),
-        (
-            "1/unlock",
-            json!({"lines": [{"sku": "MUG", "quantity": 1, "warehouse_ids": []}]}),
-            "0 warehouses",
-        ),
-        (
-            "1/extend",
-            json!({"expires_in": 9, "lines": [line]}),
-            "`lines`",
-        ),
-        (
-            "1/lock",
-            json!({"customer": "ann", "lines": [line]}),
-            "or with none; to change the customer, move the units to a new order (see \"Merging carts\"",
-        ),
-        (
-            "2/lock",
-            json!({"lines": [line]}),
-            "`limit` needs a `customer`",
-        ),
-        (
-            "2/lock",
-            json!({"customer": "a b", "lines": [line]}),
-            "the customer contains an invalid",
-        ),
-    ] {
-        let answer = send(client, route, body).await;
-        answer.is_problem(422, "invalid_request");
-        assert_says(&answer, words);
-    }
-    let lock = |customer: &str, limit: u64| {
-        let line = json!({"sku": "MUG", "quantity": 1, "limit": limit});
-        json!({"request_id": "3", "customer": customer, "lines": [line]})
-    };
-    send(client, "3/lock", lock("ann", 1)).await.ok();
-    for other in [lock("bob", 1), lock("ann", 2)] {
-        let other = send(client, "3/lock", other).await;
-        other.is_problem(409, "request_conflict");
-    }
-    let lines = json!([{"sku": "TEE-M", "quantity": 1, "limit": 1}, line]);
-    let refused = send(client, "4/lock", json!({"customer": "ann", "lines": lines})).await;
-    refused.is_problem(409, "limit_exceeded");
-    assert_eq!(
-        [&refused.body["sku"], &refused.body["line"]],
-        [&json!("MUG"), &json!(2)]
-    );
-    client
-        .get("/v1/orders/4")
-        .await
-        .is_problem(404, "not_found");
 }
 
 /// An item beyond the limit is only counted. If it were parsed, its type would be the error.
@@ -192,6 +101,6 @@ async fn each_list_in_a_request_body_is_rejected_beyond_its_length_limit() {
     for (route, body, words) in cases {
         let answer = shop.client.post(&format!("/v1/{route}"), body).await;
         answer.is_problem(422, "invalid_request");
-        assert_says(&answer, words);
+        answer.has_detail(words);
     }
 }

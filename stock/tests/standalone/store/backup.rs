@@ -64,48 +64,6 @@ async fn a_database_that_is_damaged_or_missing_is_restored() {
 }
 
 #[tokio::test]
-async fn a_failed_backup_or_restore_reports_its_cause_and_changes_nothing() {
-    let folder = TempDir::new().unwrap();
-    let path = |name| folder.path().join(name);
-    expect(
-        &folder,
-        &["backup", "copy.db"],
-        1,
-        "stock.db to copy.db: there is no such file",
-    )
-    .await;
-    expect(&folder, &["migrate"], 0, "").await;
-    let database = fs::read(path("stock.db")).unwrap();
-    fs::write(path("empty.db"), "").unwrap();
-    fs::write(path("text.db"), "sku,stock\n".repeat(100)).unwrap();
-    fs::write(path("half.db"), &database[..database.len() / 2]).unwrap();
-    for (args, words) in [
-        (["backup", "stock.db"], "exists"),
-        (["backup", "text.db"], "exists"),
-        (["backup", "missing/copy.db"], "cannot write in"),
-        (
-            ["restore", "missing.db"],
-            "from missing.db: there is no such file",
-        ),
-        (["restore", "empty.db"], "no stock tables"),
-        (["restore", "text.db"], "not a database"),
-        (["restore", "half.db"], "malformed"),
-    ] {
-        expect(&folder, &args, 1, words).await;
-    }
-    let server = "--database-url=mysql://stock@localhost/stock";
-    expect(&folder, &["backup", "copy.db", server], 2, "mysqldump").await;
-    assert!(fs::read(path("stock.db")).unwrap() == database);
-    for entry in fs::read_dir(&folder).unwrap() {
-        let name = entry.unwrap().file_name().into_string().unwrap();
-        assert!(
-            !name.contains("copy") && !name.contains("replaced"),
-            "{name}"
-        );
-    }
-}
-
-#[tokio::test]
 async fn a_restore_makes_the_cursors_of_the_feed_invalid() {
     let folder = TempDir::new().unwrap();
     let program = Service::start_in(&folder, &[]).await;

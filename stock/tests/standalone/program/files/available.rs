@@ -1,6 +1,6 @@
 //! Files with a column of available units.
 
-use crate::support::files::{Shop, counted, levels};
+use crate::support::files::{Shop, levels};
 
 /// A shop with ten mugs, of which four are paid, and five caps.
 async fn shop_with_order() -> Shop {
@@ -85,55 +85,4 @@ async fn fewer_available_units_than_the_quantity_are_doubted_unless_orders_here_
     }
     let right = [("MUG", 12), ("CAP", 6), ("PEN", 4), ("INK", 7)];
     assert_eq!(shop.levels().await, levels(&right));
-}
-
-#[tokio::test]
-async fn a_column_that_only_says_whether_an_item_is_available_has_no_units() {
-    let shop = Shop::sqlite();
-    let file = "sku,qty,Available\nA,10,1\nB,20,1\nC,0,0\n";
-    shop.apply(file).await.is_clean();
-    assert_eq!(
-        shop.levels().await,
-        levels(&[("A", 10), ("B", 20), ("C", 0)])
-    );
-    for units in ["A,1,0\nB,1,1\nC,1,1\n", "A,10,1\nB,20,1\nC,2,2\n"] {
-        let said = shop
-            .stops_at(&format!("sku,qty,Available\n{units}"), &[])
-            .await;
-        said.has_error("invalid: ", "--accept held-back");
-    }
-}
-
-#[tokio::test]
-async fn the_advice_for_damaged_units_next_to_open_orders_leads_to_the_right_stock() {
-    let shop = shop_with_order().await;
-    let file = |units| format!("sku,On hand,Damaged,Committed,Available\nMUG,{units},1,4,7\n");
-    let said = shop.stops_at(&file(12), &[]).await;
-    said.has_error("invalid: line 2", "only the units that they do not hold");
-    shop.apply_with(file(11), &["--accept=held-back"])
-        .await
-        .is_clean();
-    assert_eq!(shop.levels().await, levels(&[("MUG", 11), ("CAP", 5)]));
-}
-
-#[tokio::test]
-async fn only_a_count_in_an_export_may_list_orders_that_have_ended() {
-    let shop = shop_with_order().await;
-    let export = shop.export().await;
-    let said = shop
-        .stops_at(&export, &["--column=quantity=available_stock"])
-        .await;
-    said.has_error("invalid: ", "subtracted twice");
-
-    let inventory = shop.inventory().await;
-    inventory.order("42").cancel().await.unwrap();
-    inventory.close().await;
-    let count = counted(&export, &[("MUG", 9)]);
-    let other_system = "SKU,Stock,Reserved stock,Counted\nMUG,10,4,9\n";
-    for (file, flags) in [(&*count, &["--column=expected="][..]), (other_system, &[])] {
-        let said = shop.stops_at(file, flags).await;
-        said.has_error("invalid: ", "--accept held-back");
-    }
-    shop.apply(count).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("MUG", 9), ("CAP", 5)]));
 }

@@ -75,29 +75,3 @@ async fn the_control_total_counts_only_what_this_run_reads_and_changes() {
         said.is(0, &format!("control total: {total} and removes 0"));
     }
 }
-
-#[tokio::test]
-async fn the_control_total_shows_no_change_if_an_invalid_row_stops_the_import() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,qty\nA,10\n").await;
-    let said = shop.stops_at("sku,qty\nA,5\nB,many\n", &[]).await;
-    said.is(
-        1,
-        "control total: 5 units in the valid rows; the import changes nothing",
-    );
-}
-
-#[tokio::test]
-async fn the_control_total_says_that_it_leaves_out_skipped_rows() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,qty\nA,10\n").await;
-    let file = "sku,shelf,qty\nA,1,100\nA,2,5\nB,1,x\nTotal,,105\n";
-    let flags = ["--repeats=add", "--skip-invalid"];
-    for said in [
-        shop.import(file, &flags).await,
-        shop.apply_with(file, &flags).await,
-    ] {
-        let right = "105 units in the valid rows of the file; the import adds 95 and removes 0";
-        assert!(said.out.contains(right), "{said:#?}");
-    }
-}

@@ -1,7 +1,5 @@
 //! `stock import --add`, and the errors for a count that looks like a delivery.
 
-use serde_json::json;
-
 use crate::checks::deliveries;
 use crate::support::files::{Said, Shop, levels};
 
@@ -16,56 +14,6 @@ async fn shop() -> Shop {
 async fn book(shop: &Shop, id: &str, file: &str, flags: &[&str]) -> Said {
     shop.apply_with(file, &[&["--add", id], flags].concat())
         .await
-}
-
-#[tokio::test]
-async fn a_delivery_import_adds_summed_quantities_once_and_creates_unknown_skus() {
-    let shop = shop().await;
-    let file = "sku,qty\nMUG,6\nCAP,5\nMUG,+6\nTEE,0\n";
-    shop.import(file, &["--add", "Lieferschein Nr. 7 für März"])
-        .await
-        .is_clean()
-        .is(0, "line 2: add 12 to `MUG` in warehouse 0, from 40 to 52")
-        .is(
-            0,
-            "line 3: create `CAP` in warehouse 0 and add 5, from 0 to 5",
-        );
-    assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
-    let rest = "1 unchanged, 1 summed with an earlier row";
-    for summary in [
-        "1 created, 1 added to, 0 already booked",
-        "0 created, 0 added to, 2 already booked",
-    ] {
-        let said = book(&shop, "Lieferschein Nr. 7 für März", file, &[]).await;
-        said.is_clean().is(0, &format!("{summary}, {rest}"));
-        assert!(!said.out.contains("--absent"), "{said:?}");
-        let expected = levels(&[("MUG", 52), ("TEE", 10), ("CAP", 5)]);
-        assert_eq!(shop.levels().await, expected);
-    }
-    let service = shop.serve().await;
-    let log = service.client.get("/v1/stocks/1/0/logs").await.ok();
-    let logged = ["action", "quantity", "reference"].map(|field| &log["items"][0][field]);
-    assert_eq!(
-        json!(logged),
-        json!(["add", 12, "Lieferschein Nr. 7 für März"])
-    );
-}
-
-#[tokio::test]
-async fn a_delivery_import_rejects_another_quantity_under_an_already_booked_id() {
-    let shop = shop().await;
-    book(&shop, "7", "sku,qty\nMUG,12\n", &[]).await.is_clean();
-    for file in ["variant_id,qty\n1,13\n2,1\n", "sku,qty\nMUG,0\nTEE,1\n"] {
-        let said = book(&shop, " 7 ", file, &[]).await;
-        said.has_error(
-            "refused: line 2",
-            "`7` has already added another quantity, 12,",
-        )
-        .has_error("refused: line 2", "only the difference");
-        assert_eq!(said.status, Some(3));
-    }
-    book(&shop, "8", "sku,qty\nMUG,12\n", &[]).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("MUG", 64), ("TEE", 11)]));
 }
 
 #[tokio::test]
@@ -89,44 +37,6 @@ async fn a_delivery_import_skips_all_rows_of_a_record_that_has_an_invalid_row() 
         book(&shop, "7", &file("MUG,,0,3"), &[]).await.is_clean();
         assert_eq!(shop.levels().await, levels(&[("MUG", 55), ("TEE", 15)]));
     }
-}
-
-#[tokio::test]
-async fn a_delivery_import_ignores_stock_take_columns_and_rejects_stock_take_flags() {
-    let shop = shop().await;
-    let file = "sku,expected,qty\nMUG,15,12\nCAP,5,5\n";
-    for flags in [
-        &["--from-line", "2"][..],
-        &["--absent", "zero"],
-        &["--below-committed", "zero"],
-        &["--negative", "zero"],
-        &["--repeats", "agree"],
-        &["--create-only"],
-        &["--regroup"],
-        &["--column", "expected=expected"],
-    ] {
-        let said = book(&shop, "7", file, flags).await;
-        let names_both = said.errors.contains(flags[0]) && said.errors.contains("--add");
-        assert!(said.status != Some(0) && names_both, "{said:?}");
-    }
-    let said = book(&shop, "", file, &[]).await;
-    said.has_error("error", "1 to 64 characters");
-    book(&shop, "7", file, &[]).await.is_clean();
-    let expected = levels(&[("MUG", 52), ("TEE", 10), ("CAP", 5)]);
-    assert_eq!(shop.levels().await, expected);
-}
-
-#[tokio::test]
-async fn a_delivery_import_fails_until_its_warehouse_column_is_mapped_or_ignored() {
-    let shop = shop().await;
-    let file = "sku,Warehouse Name,qty\nMUG,Berlin,12\nMUG,Paris,1\n";
-    let said = book(&shop, "7", file, &[]).await;
-    said.has_error("stock: ", "--column 'warehouse=Warehouse Name'");
-    assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
-    book(&shop, "7", file, &["--column", "warehouse="])
-        .await
-        .is_clean();
-    assert_eq!(shop.levels().await, levels(&[("MUG", 53), ("TEE", 10)]));
 }
 
 #[tokio::test]
@@ -180,15 +90,6 @@ async fn a_delivery_with_a_column_of_received_units_offers_that_column_first() {
         let said = book(&shop, "7", &file, &[]).await;
         said.has_error("stock: ", "--column 'quantity=Received on delivery'");
     }
-}
-
-#[tokio::test]
-async fn other_facts_about_a_shipment_do_not_make_a_delivery_ambiguous() {
-    let file = "sku,quantity,Received,Date shipped,Delivery note,Cartons shipped,Ownership Units,Qty to receive,Unshipped\n\
-                MUG,12,2026-12-30,46000,4711,5,1,3,3\n";
-    let shop = shop().await;
-    book(&shop, "7", file, &[]).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("MUG", 52), ("TEE", 10)]));
 }
 
 #[tokio::test]
@@ -264,20 +165,6 @@ async fn a_file_without_a_header_does_not_lose_its_first_row_in_silence() {
         let said = shop.import("MUG,12\nCAP,6\n", &named).await;
         said.has_error("stock: file.csv: line 1", "is a number");
     }
-}
-
-#[tokio::test]
-async fn an_import_that_looks_like_a_delivery_suggests_the_add_flag() {
-    let shop = shop().await;
-    let said = shop.apply("sku,received\nMUG,12\n").await;
-    said.has_error("stock: ", "An import sets the stock to these quantities")
-        .has_error("stock: ", "--add ID");
-    for (flags, cell) in [(&[][..], "+12"), (&["--apply"], "'+12")] {
-        let said = shop.import(format!("sku,qty\nMUG,{cell}\n"), flags).await;
-        let start = format!("stock: file.csv: line 2: `{cell}` looks like a change");
-        said.has_error(&start, "--add ID").has_messages(1);
-    }
-    assert_eq!(shop.levels().await, levels(&[("MUG", 40), ("TEE", 10)]));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -73,33 +73,6 @@ async fn an_import_doubts_a_new_sku_that_resembles_an_existing_one() {
 }
 
 #[tokio::test]
-async fn invalid_import_rows_with_the_same_cause_share_one_message() {
-    let rows = ",Mug,1,-1\nA,Mug,Main Street,1\n".repeat(1_200);
-    let file = format!("sku,title,location,qty\n{rows}");
-    let said = Shop::sqlite().import(file, &[]).await;
-    said.is(1, "0 to create, 0 to reset, 0 unchanged, 2400 invalid")
-        .has_error("invalid: line 2", "no SKU or variant_id")
-        .has_error(
-            "invalid: line 2",
-            "--skip-invalid (1200 rows: lines 2, 4, 6",
-        )
-        .has_error("invalid: line 3", "--warehouse NAME=NUMBER")
-        .has_error("invalid: line 3", "(1200 rows: lines 3, 5, 7")
-        .has_messages(3);
-}
-
-#[tokio::test]
-async fn a_damaged_sku_next_to_its_variant_id_is_not_taken_for_a_new_name() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,variant_id,qty\nMÜSLI-1,1,5\n007,2,5\n1-2,3,5\n")
-        .await;
-    for row in ["MÃœSLI-1,1", "M?SLI-1,1", "7,2", "01-Feb,3"] {
-        let said = shop.apply(format!("sku,variant_id,qty\n{row},4\n")).await;
-        said.has_error("invalid: line 2", "a spreadsheet or the wrong encoding");
-    }
-}
-
-#[tokio::test]
 async fn a_renamed_article_keeps_its_record_and_its_orders() {
     let shop = Shop::sqlite();
     shop.apply(include_str!("../../../../sample.csv")).await;

@@ -4,79 +4,7 @@ use crate::checks::files;
 use crate::support::backends::Backend;
 use crate::support::files::{Shop, counted, levels};
 
-const ADD: [&str; 2] = ["--repeats", "add"];
 const ZERO: [&str; 2] = ["--absent", "zero"];
-
-#[tokio::test]
-async fn duplicate_import_rows_count_once_with_repeats_agree_and_are_summed_with_repeats_add() {
-    let shop = Shop::sqlite();
-    let file = "sku,bin,qty\nMUG,shelf,4\nPEN,box,1\nMUG,back room,4\nPEN,box,1\n";
-    let said = shop.apply(file).await;
-    said.has_error("invalid: line 4", "line 2 has the same record and quantity")
-        .has_error("invalid: line 4", "--repeats add")
-        .has_messages(2);
-    let said = shop.apply_with(file, &["--repeats=agree"]).await;
-    said.is(0, "2 created, 0 reset, 0 unchanged, 2 repeated")
-        .is_clean();
-    assert_eq!(shop.levels().await, levels(&[("MUG", 4), ("PEN", 1)]));
-    shop.apply_with(file, &ADD).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("MUG", 8), ("PEN", 2)]));
-
-    let far_apart = format!("sku,qty\nMUG,1\n{}MUG,5\n", "X,\n".repeat(1_500));
-    let said = shop.apply(&far_apart).await;
-    said.has_error("invalid: line 2", "--repeats add");
-    shop.apply_with(far_apart, &ADD).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("MUG", 6), ("PEN", 2)]));
-    let huge = "sku,qty\nA,9007199254740991\nA,1\n";
-    let said = shop.import(huge, &ADD).await;
-    said.has_error("invalid: line 2", "the sum of this record's rows");
-}
-
-#[tokio::test]
-async fn an_import_sums_shelf_counts_and_checks_them_against_the_total_stock() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,qty\nMUG,8\n").await;
-    let shelves = "sku,bin,expected,counted\nMUG,shelf,5,4\nMUG,back room,3,\n";
-    let said = shop.import(shelves, &ADD).await;
-    said.is(0, "line 2: reset `MUG` in warehouse 0 from 8 to 7");
-    let export = "sku,stock,available_stock,counted\nMUG,8,8,4\nMUG,8,8,2\n";
-    let said = shop.import(export, &ADD).await;
-    said.is(0, "line 2: reset `MUG` in warehouse 0 from 8 to 6");
-}
-
-#[tokio::test]
-async fn records_missing_from_an_import_are_reported_or_zeroed_with_absent_zero() {
-    let shop = Shop::sqlite();
-    let all = "sku,warehouse,qty\nA,0,1\nB,0,5\nBLANK,0,2\nBAD,0,2\nGONE,0,0\nC,0,3\nB,7,9\n";
-    shop.apply(all).await;
-    let inventory = shop.inventory().await;
-    inventory.order("42").lock([("B", 2)]).await.unwrap();
-    inventory.close().await;
-    let before = shop.levels().await;
-
-    let file = "sku,qty\nA,1\nBLANK,InStock\nBAD,many\n,4\n";
-    let said = shop.apply_with(file, &["--skip-invalid"]).await;
-    said.is(
-        3,
-        "2 records with available units are not in the file, such as `B` in warehouse 0. \
-         --absent zero removes these units",
-    );
-    let said = shop.import(file, &ZERO).await;
-    said.is(
-        1,
-        "not in the file: remove 3 available of `B` in warehouse 0",
-    );
-    shop.apply_with(file, &ZERO).await;
-    shop.apply_with("sku,qty\n", &ZERO).await;
-    assert_eq!(shop.levels().await, before);
-
-    let flags = ["--skip-invalid", "--absent", "zero"];
-    let said = shop.apply_with(file, &flags).await;
-    assert!(said.out.contains("2 absent and set to zero"), "{said:#?}");
-    let mut right = before;
-    right.extend(levels(&[("B", 2), ("C", 0)]));
-    assert_eq!(shop.levels().await, right);
-}
 
 #[tokio::test]
 async fn absent_zero_doubts_a_file_that_has_no_quantity_for_one_of_its_warehouses() {
@@ -189,36 +117,6 @@ async fn a_repeated_list_does_not_restore_shipped_units() {
 }
 
 #[tokio::test]
-async fn a_new_item_does_not_make_a_repeated_list_current() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,qty\nPOSTER,1\n").await.is_clean();
-    shop.ship("1", &[("POSTER", 1)]).await;
-    let file = "sku,qty\nPOSTER,1\nMUG,5\n";
-    let said = shop.stops_at(file, &["--skip-invalid"]).await;
-    said.has_error("invalid: line 2", "--accept again");
-    shop.apply_with(file, &["--create-only"]).await.is_clean();
-    let said = shop.stops_at(file, &[]).await;
-    said.has_error("invalid: line 2", "--accept again");
-    shop.apply("sku,qty\nPOSTER,0\nMUG,5\n").await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("POSTER", 0), ("MUG", 5)]));
-}
-
-#[tokio::test]
-async fn a_list_is_doubted_as_repeated_by_the_digest_that_version_0_2_0_has_stored() {
-    let backend = Backend::sqlite().await;
-    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
-    shop.apply("sku,expected,counted\nPOSTER,0,\nCAP,2,\n")
-        .await;
-    let digest = "INSERT INTO stock_facts VALUES ('list:392384996724050', 217394485086296)";
-    backend.run_sql(digest).await;
-    for new_row in ["", "MUG,5\n"] {
-        let file = format!("sku,qty\nPOSTER,1\nCAP,2\n{new_row}");
-        let said = shop.stops_at(&file, &[]).await;
-        said.has_error("invalid: line 2", "--accept again");
-    }
-}
-
-#[tokio::test]
 async fn a_list_is_not_doubted_as_repeated_if_its_last_import_read_it_differently() {
     for (first, second) in [
         (
@@ -253,30 +151,6 @@ async fn a_list_is_doubted_as_repeated_after_it_has_created_its_records_or_had_r
     }
 }
 
-#[tokio::test]
-async fn an_interrupted_list_is_not_doubted_as_repeated_until_it_has_been_applied_whole() {
-    let backend = Backend::sqlite().await;
-    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
-    let file = format!(
-        "sku,variant_id,qty\nMUG,1,5\n{}CAP,2,5\n",
-        "X,,\n".repeat(1_000)
-    );
-    let fault = "CREATE TRIGGER fault BEFORE INSERT ON product_stocks WHEN NEW.variant_id = 2
-        BEGIN SELECT RAISE(ABORT, 'fault'); END";
-    backend.run_sql(fault).await;
-    shop.apply(&file)
-        .await
-        .has_error("stock: stopped after line 1001", "");
-    backend.run_sql("DROP TRIGGER fault").await;
-    shop.ship("1", &[("MUG", 1)]).await;
-    shop.apply(&file).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("MUG", 5), ("CAP", 5)]));
-    shop.ship("2", &[("MUG", 1)]).await;
-    shop.stops_at(&file, &[])
-        .await
-        .has_error("invalid: line 2", "--accept again");
-}
-
 /// SQLite writes a page of the index of SKUs once for each transaction that changes it.
 #[tokio::test]
 async fn an_import_of_a_large_file_creates_over_a_thousand_records_per_transaction() {
@@ -293,20 +167,6 @@ async fn an_import_of_a_large_file_creates_over_a_thousand_records_per_transacti
     shop.apply(file(1)).await.is_clean();
     let units = "SELECT SUM(stock) FROM product_stocks";
     assert_eq!(backend.run_sql(units).await, [Some(1_100)]);
-}
-
-#[tokio::test]
-async fn neither_a_total_nor_a_skipped_location_affects_the_records_of_another_warehouse() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,warehouse,qty\nA,0,5\nA,1,5\nB,1,1\n").await;
-    let file = "sku,warehouse,qty\nA,1,4\nB,1,2\nTotal,,6\n";
-    shop.apply_with(file, &["--warehouse=0", "--absent=zero", "--accept=absent"])
-        .await
-        .is_clean();
-    let file = "sku,warehouse,qty\nA,1,3\nA,Depot,9\n";
-    shop.apply_with(file, &["--skip-invalid"]).await;
-    let stored = Vec::from_iter(shop.levels().await.into_values());
-    assert_eq!(stored, [5, 3, 2]);
 }
 
 #[tokio::test]

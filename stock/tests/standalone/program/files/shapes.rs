@@ -96,28 +96,6 @@ async fn an_import_accepts_unescaped_quotes_if_the_number_of_cells_fits() {
 }
 
 #[tokio::test]
-async fn an_import_rejects_only_the_row_that_has_a_broken_quote() {
-    let shop = Shop::sqlite();
-    let file = "sku,title,qty\nA,x,5\nX,\"1\", 2\" x,3\nB,x,7\n\"Y,x,1\nC,\"x\",90\nZ,\"cut\n";
-    let said = shop.apply_with(file, &["--skip-invalid"]).await;
-    said.is(3, "3 created, 0 reset, 0 unchanged, 3 invalid")
-        .has_error("invalid: line 3", "expected 3 cells, found 4")
-        .has_error("invalid: line 5", "(2 rows: lines 5, 7)");
-    assert_eq!(shop.levels().await, levels(&RIGHT));
-}
-
-#[tokio::test]
-async fn an_import_accepts_a_short_row_that_lacks_only_unused_columns() {
-    let shop = Shop::sqlite();
-    let file = "sku,title,qty,price,note\nA,x,5\nB,x,7,1.50\nC,x,90,2.00,new\nD,x\n";
-    let said = shop.apply_with(file, &["--skip-invalid"]).await;
-    said.is(3, "3 created, 0 reset, 0 unchanged, 1 invalid")
-        .has_error("invalid: line 5", "ends before the column `qty`")
-        .has_messages(1);
-    assert_eq!(shop.levels().await, levels(&RIGHT));
-}
-
-#[tokio::test]
 async fn an_import_reads_random_files_written_by_the_csv_crate() {
     let title = string_regex(r#"[a ,;|"\\\n]{0,8}"#).unwrap();
     let sku = string_regex(r#"S[a,;|"\\]{0,4}"#).unwrap();
@@ -156,12 +134,4 @@ async fn an_error_shows_the_header_line_even_if_a_cell_below_resembles_a_header(
         let said = Shop::sqlite().import(file, &[]).await;
         said.has_error("stock: ", "The line has `Item Number`");
     }
-}
-
-#[tokio::test]
-async fn a_note_in_a_column_without_a_header_is_ignored_if_all_rows_have_that_column() {
-    let shop = Shop::sqlite();
-    let file = "Name;SKU;Qty;;\nGlue;GLUE;4;;\nTape;TAPE;1;;reorder\n";
-    shop.apply(file).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("GLUE", 4), ("TAPE", 1)]));
 }

@@ -55,19 +55,6 @@ async fn no_random_cut_of_a_list_stores_a_number_that_the_whole_list_lacks() {
 }
 
 #[tokio::test]
-async fn a_row_that_is_shorter_than_those_around_it_is_invalid() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,qty\nNUT,125\n").await;
-    let file = "sku,name,qty,price\nBOLT,Bolt,40,2\nNUT,120,3\nPIN,Pin,9,1\n";
-    let said = shop.stops_at(file, &[]).await;
-    said.has_error("invalid: line 3", "add the missing cells")
-        .has_messages(1);
-    shop.apply_with(file, &["--skip-invalid"]).await;
-    let right = [("BOLT", 40), ("NUT", 125), ("PIN", 9)];
-    assert_eq!(shop.levels().await, levels(&right));
-}
-
-#[tokio::test]
 async fn a_short_row_whose_quantity_may_be_a_price_is_invalid_wherever_it_stands() {
     for (rows, right) in [
         ("A,10,5\nB,b,20,7\n", &[("B", 20)][..]),

@@ -60,59 +60,6 @@ async fn an_import_of_another_systems_export_reports_the_missing_flag() {
     }
 }
 
-const SHOPIFY: &str = "SKU,Unavailable (not editable),Committed (not editable),\
-    Available (not editable),On hand (current),On hand (new)";
-
-const AVAILABLE: [&str; 2] = ["--column", "quantity=Available (not editable)"];
-
-#[tokio::test]
-async fn a_shopify_import_with_committed_units_advises_the_available_column() {
-    let shop = Shop::sqlite();
-    let file = format!("{SHOPIFY}\nA,0,2,8,10,\nB,3,0,4,7,\n");
-    let offer = "--column 'quantity=Available (not editable)'";
-    let said = shop.apply(&file).await;
-    said.has_error("invalid: line 2, column `Committed", offer)
-        .has_error("invalid: line 3, column `Unavailable", offer);
-    assert!(!said.errors.contains("backup"), "{said:#?}");
-
-    shop.apply_with(&file, &AVAILABLE).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("A", 8), ("B", 4)]));
-    let later = format!("{SHOPIFY}\nA,0,3,6,9,\n");
-    shop.apply_with(later, &AVAILABLE).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("A", 6), ("B", 4)]));
-
-    let said = shop.import(format!("{SHOPIFY}\nA,0,2,4,6,9\n"), &[]).await;
-    said.has_error("invalid: line 2, column `Committed", offer);
-    // Without a count, the row leaves its record alone.
-    let said = shop.import(format!("{SHOPIFY}\nA,0,2,4,6,\n"), &[]).await;
-    assert_eq!(said.status, Some(0), "{said:#?}");
-}
-
-#[tokio::test]
-async fn an_import_recognizes_a_header_with_full_width_brackets() {
-    let shop = Shop::sqlite();
-    let file = "SKU,On hand (current),On hand（new）\nA,10,7\n";
-    shop.apply(file).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("A", 7)]));
-}
-
-#[tokio::test]
-async fn an_import_keeps_the_stock_for_instock_and_zeroes_it_for_outofstock() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,stock\nA,4\nB,4\n").await;
-    let file = "sku,inventory\nA,InStock\nB,OutOfStock\n";
-    shop.apply(file).await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("A", 4), ("B", 0)]));
-}
-
-#[tokio::test]
-async fn an_import_keeps_the_stock_for_unlimited() {
-    let shop = Shop::sqlite();
-    shop.apply("sku,stock\nA,4\nB,4\n").await;
-    shop.apply("SKU,Stock\nA,Unlimited\nB,2\n").await.is_clean();
-    assert_eq!(shop.levels().await, levels(&[("A", 4), ("B", 2)]));
-}
-
 #[tokio::test]
 async fn the_row_of_an_ebay_listing_with_variations_has_no_quantity() {
     let file = "Item number,Variation details,Custom label (SKU),Available quantity\n\

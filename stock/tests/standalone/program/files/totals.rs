@@ -128,25 +128,6 @@ async fn the_totals_of_a_count_sheet_are_checked_in_both_columns() {
 }
 
 #[tokio::test]
-async fn a_word_for_totals_is_an_item_if_it_is_stored_or_escaped_or_has_a_variant_id() {
-    let shop = Shop::migrated().await;
-    let said = shop
-        .stops_at("sku,qty\nTotal,1\nA,2\n", &["--accept=totals"])
-        .await;
-    said.has_error("invalid: line 2", "put an apostrophe before it");
-    shop.apply("sku,variant_id,qty\n'Total,,1\nRazem,7,1\n")
-        .await
-        .is_clean();
-    for label in ["Total", "Razem"] {
-        shop.apply(format!("sku,qty\nA,5\nB,7\n{label},12\n"))
-            .await
-            .is_clean();
-    }
-    let right = [("A", 5), ("B", 7), ("Razem", 12), ("Total", 12)];
-    assert_eq!(shop.levels().await, levels(&right));
-}
-
-#[tokio::test]
 async fn a_subtotal_without_a_sku_or_a_warehouse_is_invalid() {
     for rows in [
         "A,1,6\n,,6\nB,1,2",

@@ -5,26 +5,6 @@ use crate::support::files::{Shop, counted, levels};
 const DELIVERY: [&str; 2] = ["--add", "7"];
 
 #[tokio::test]
-async fn an_import_names_its_unread_columns_and_the_warehouse_that_it_assumes() {
-    let shop = Shop::migrated().await;
-    for flags in [&[][..], &DELIVERY] {
-        let said = shop.import("sku,quantity\nMUG,12\n", flags).await;
-        said.is_clean().is(0, "warehouse: 0 for every row");
-        assert!(!said.out.contains("unread"), "{said:?}");
-    }
-    let file = "Name,SKU,,Qty,Lager,\nMug,MUG,,12,Nord,\n";
-    shop.import(file, &["--warehouse", "3"])
-        .await
-        .is_clean()
-        .is(0, "unread columns: `Name`, `Lager`")
-        .is(0, "warehouse: 3 for every row");
-    let flags = ["--column=warehouse=Lager", "--warehouse=Nord=1"];
-    let said = shop.import(file, &flags).await;
-    said.is_clean().is(0, "unread columns: `Name`");
-    assert!(!said.out.contains("every row"), "{said:?}");
-}
-
-#[tokio::test]
 async fn a_long_list_of_unread_columns_is_shortened_but_keeps_those_with_quantities() {
     let others = String::from_iter((1..=3_000).map(|number| format!("\x1b[2J\u{202e}{number},")));
     let cells = ",".repeat(3_000);

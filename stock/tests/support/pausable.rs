@@ -54,8 +54,9 @@ impl Pausable {
         keys: &[StockKey],
         failpoint: &str,
     ) -> JoinHandle<u64> {
-        let lock = |key: &StockKey| json!({"variant_id": key.variant_id.get(), "operation": "lock", "quantity": 1});
-        let body = json!({"operations": keys.iter().map(lock).collect::<Value>()});
+        let variants = keys.iter().map(|key| key.variant_id.get());
+        let lock = |variant| json!({"variant_id": variant, "operation": "lock", "quantity": 1});
+        let body = json!({"operations": variants.map(lock).collect::<Value>()});
         let has_paused = CancellationToken::new();
         self.server.pause_at(failpoint).unwrap();
         let buyer = tokio::spawn(buy(self.client.clone(), body, has_paused.clone()));

@@ -119,6 +119,9 @@ pub(crate) struct StockStage {
     /// Failpoints of the services that are not bugs.
     pub(crate) failpoints: &'static [&'static str],
     pub(crate) buyers: u64,
+    /// How many of the buyers always try the same instance first. The others soon all wait for a
+    /// paused instance.
+    pub(crate) loyal_buyers: u64,
     pub(crate) records: u64,
     pub(crate) opening: u64,
     pub(crate) work: Work,

@@ -106,10 +106,12 @@ async fn chaos_catches_waiting_writers_that_are_starved_by_readers() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chaos_catches_stale_writes_when_the_fencing_token_is_ignored() {
-    caught(
-        "redlocked-fence-ignored",
-        "stock-stale",
-        "no stale write accepted",
+    // The paused instance must hold a lease, and in some rounds it has only skipped them.
+    let invariant = "no stale write accepted";
+    caught_within(
+        None,
+        8,
+        ("redlocked-fence-ignored", "stock-stale", invariant),
     )
     .await;
 }

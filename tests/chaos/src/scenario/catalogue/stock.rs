@@ -106,6 +106,7 @@ fn stage(plan: fn(&StockWorld, u64, Duration) -> Vec<Step>) -> StockStage {
         settings: &[],
         failpoints: &[],
         buyers: 16,
+        loyal_buyers: 0,
         records: 3,
         opening: 50,
         work: Work::Everything,
@@ -132,6 +133,8 @@ fn pausing(plan: fn(&StockWorld, u64, Duration) -> Vec<Step>) -> StockStage {
         quarantine: false,
         settings: &[("STOCK_LOCK_TTL", "2")],
         failpoints: &["sessions-end-with-lock-ttl"],
+        // The running instance must still get requests when the paused one's leases are over.
+        loyal_buyers: 4,
         ..stage(plan)
     }
 }

@@ -29,6 +29,8 @@ pub(super) struct Buyer {
     records: u64,
     /// Whether the instances have resident records, and so no cache.
     is_resident: bool,
+    /// The instance that it always tries first, if there is one.
+    favourite: Option<usize>,
     counters: Arc<[Counter]>,
     record: Arc<Record>,
     over: Arc<AtomicBool>,
@@ -49,11 +51,13 @@ impl Buyer {
         over: Arc<AtomicBool>,
     ) -> Self {
         let rng = StdRng::seed_from_u64(seed.wrapping_mul(10_000).wrapping_add(number));
+        let instance = usize::try_from(number).unwrap_or_default() % counters.len();
         Self {
             number,
             work: stage.work,
             records: stage.records,
             is_resident: stage.levels.is_some(),
+            favourite: (number < stage.loyal_buyers).then_some(instance),
             counters,
             record,
             over,
@@ -67,7 +71,8 @@ impl Buyer {
     pub(super) async fn rush(mut self) {
         while !self.over.load(Ordering::Relaxed) {
             let asked = self.choose();
-            let first = self.rng.random_range(0..self.counters.len());
+            let any = self.rng.random_range(0..self.counters.len());
+            let first = self.favourite.unwrap_or(any);
             let op = carry_through(self.number, asked, &self.counters, first, &mut self.rng).await;
             if self.work == Work::Orders {
                 self.goes_on(&op).await;

@@ -66,6 +66,9 @@ struct KnownTokens {
     /// An owner that was not the database's token. Tokens never repeat, so the database can only
     /// get this one from a dump of the owner.
     foreign: Option<u64>,
+    /// Where the database was when this instance last used one of its hosts, or 0 before the first
+    /// claim.
+    location: u64,
 }
 
 impl Ownership {
@@ -124,14 +127,14 @@ impl Ownership {
             let stored = self.stored_token(&mut known).await;
             known.own = stored.unwrap_or_else(|| self.store.place());
         }
-        let (mut owner, is_contested) = self.claim(&known, redis).await?;
+        let (mut owner, is_contested) = self.claim(&mut known, redis).await?;
         if is_contested && let Some(stored) = self.stored_token(&mut known).await {
             if stored != owner {
                 known.foreign = Some(owner);
             }
             if stored != known.own {
                 known.own = stored;
-                (owner, _) = self.claim(&known, redis).await?;
+                (owner, _) = self.claim(&mut known, redis).await?;
             }
         }
         Ok(owner == known.own)
@@ -157,15 +160,20 @@ impl Ownership {
 
     async fn claim(
         &self,
-        known: &KnownTokens,
+        known: &mut KnownTokens,
         redis: &mut MultiplexedConnection,
     ) -> RedisResult<(u64, bool)> {
         let (owner_key, data_key) = match self.purpose {
             Purpose::Cache => (CACHE_OWNER_KEY, GENERATION_KEY),
             _ => ("product_stock:owner:resident", ORDERS_STREAM_KEY),
         };
-        // An instance that cannot store a token could never hand over, so it takes no lease.
-        let ttl = if known.is_placed {
+        let has_host = self.store.has_chosen_host();
+        if has_host || known.location == 0 {
+            known.location = self.store.location();
+        }
+        // An instance that cannot read or store a token could never hand over, so it takes no
+        // lease.
+        let ttl = if known.is_placed && has_host {
             LEASE_TTL
         } else {
             Duration::ZERO
@@ -175,7 +183,7 @@ impl Ownership {
         call.key(format!("{owner_key}:lease"))
             .key(format!("{owner_key}:location"))
             .key(data_key);
-        call.arg(token).arg(self.token()).arg(self.store.location());
+        call.arg(token).arg(self.token()).arg(known.location);
         call.arg(format!("{:?}", self.purpose))
             .arg(ttl.as_millis().to_string());
         let (owner, is_contested) = call.invoke_async(redis).await?;

@@ -1,10 +1,11 @@
 //! Which host of the database an instance uses, and what its metrics say of each.
 
+use std::assert_matches;
 use std::time::Instant;
 
 use serde_json::json;
 use stock::StockKey;
-use testkit::{PATIENCE, Proxy, SqlServer, eventually};
+use testkit::{PATIENCE, Proxy, RedisServer, Reply, SqlServer, eventually};
 
 use crate::support::backends::{migrated, open};
 use crate::support::cluster::{confirm, demote};
@@ -23,10 +24,13 @@ async fn server() -> SqlServer {
     server
 }
 
-async fn serve(servers: &[&SqlServer]) -> Service {
+fn url(servers: &[&SqlServer]) -> String {
     let hosts: Vec<_> = servers.iter().map(|it| it.addr().to_string()).collect();
-    let url = format!("mysql://clerk@{}/test", hosts.join(","));
-    Service::start(&[("DATABASE_URL", &url)]).await
+    format!("mysql://clerk@{}/test", hosts.join(","))
+}
+
+async fn serve(servers: &[&SqlServer]) -> Service {
+    Service::start(&[("DATABASE_URL", &url(servers))]).await
 }
 
 async fn set_read_only(server: &SqlServer, value: &str) {
@@ -92,6 +96,37 @@ async fn a_former_primary_does_not_sell_while_its_successor_is_read_only() {
     eventually(async || service.log().contains("only reading")).await;
     set_read_only(&successor, "OFF").await;
     eventually(async || buy(&service, "second").await == 409).await;
+}
+
+/// The manual lets the operator restart the waiting instances, and that may be one at a time.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiting_resident_instance_does_not_keep_its_replacement_from_redis() {
+    let (former, successor) = servers_with_last_unit().await;
+    let redis = RedisServer::start().await.unwrap();
+    let (url, port) = (url(&[&former, &successor]), redis.port().to_string());
+    let settings = [
+        ("DATABASE_URL", &*url),
+        ("STOCK_REPOSITORY", "resident"),
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &port),
+        ("REDLOCK_NODES", &redis.url()),
+        ("REDLOCK_RESTART_GUARD", "off"),
+    ];
+    let read_location = ["GET", "product_stock:owner:resident:location"];
+    successor.kill().await.unwrap();
+    let waiting = Service::start(&settings).await;
+    let location = redis.command(&read_location).await.unwrap();
+    assert_matches!(location, Reply::Text(_));
+    former.kill().await.unwrap();
+    successor.restart().await.unwrap();
+    until_refused(&waiting, &successor).await;
+
+    let has_lease = ["EXISTS", "product_stock:owner:resident:lease"];
+    eventually(async || redis.command(&has_lease).await.unwrap() == Reply::Int(0)).await;
+    assert_eq!(redis.command(&read_location).await.unwrap(), location);
+    let replacement = Service::start(&settings).await;
+    eventually(async || buy(&replacement, "first").await == 200).await;
+    assert_eq!(buy(&waiting, "second").await, 503);
 }
 
 /// The instance starts after the failover, so it has never used the outdated host.

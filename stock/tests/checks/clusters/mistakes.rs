@@ -225,6 +225,29 @@ mod containers {
         instance.until_it_refuses(copy.server).await;
     }
 
+    /// The service lacks the grant to list the members, and the servers start writable.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_server_that_only_has_the_name_of_the_group_is_not_used() {
+        let start = async || {
+            let group = "--loose-group-replication-group-name=aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa";
+            let builder = SqlServer::builder()
+                .arg("--plugin-load-add=group_replication.so")
+                .arg("--loose-group-replication-start-on-boot=OFF");
+            let server = builder.arg(group).start_container().await.unwrap();
+            let shop = "CREATE DATABASE stock; CREATE USER stock@'%' IDENTIFIED BY 'secret';
+                GRANT ALL ON stock.* TO stock@'%'";
+            cluster::run(&server, shop).await;
+            server
+        };
+        let (primary, outsider) = tokio::join!(start(), start());
+        outsider.kill().await.unwrap();
+        let mut instance = Instance::start(&cluster::url([&primary, &outsider])).await;
+        outsider.restart().await.unwrap();
+        instance.until_primaries(2).await;
+        primary.kill().await.unwrap();
+        instance.until_it_refuses(&outsider).await;
+    }
+
     #[tokio::test(flavor = "multi_thread")]
     async fn a_writable_async_mysql_replica_gets_writes_only_once_promoted() {
         only_a_promoted_replica_is_used(Product::MySql, Replication::Asynchronous).await;

@@ -38,6 +38,9 @@ pub(super) struct ServerStatus {
     pub(super) name: String,
     /// The name of the server's group, if it uses Group Replication.
     pub(super) group: Option<String>,
+    /// Whether the server is writable, and reaches most of its group. The name alone does not show
+    /// that it has joined, and the list needs a grant.
+    pub(super) is_in_group: bool,
     pub(super) is_galera: bool,
     /// Whether the server is a Galera node that is sending its state to another node, or catching
     /// up after such a transfer. Its sessions wait for changes that it has not applied yet, so its
@@ -70,9 +73,12 @@ impl ServerStatus {
         let is_donor = matches!(state, Some("Donor/Desynced" | "Joined")) && is_on("wsrep_ready");
         let is_in_service = value("wsrep_cluster_status") == Some("Primary")
             && (state == Some("Synced") || is_donor);
-        let is_read_only = is_on("read_only")
-            || is_on("innodb_read_only")
-            || group.is_some() && lacks_replication_group_majority(connection).await?;
+        let is_set_read_only = is_on("read_only") || is_on("innodb_read_only");
+        let has_majority = match group {
+            Some(_) if !is_set_read_only => has_replication_group_majority(connection).await?,
+            _ => None,
+        };
+        let is_read_only = is_set_read_only || has_majority == Some(false);
         let role = if is_galera && !is_in_service {
             Role::NotSynced
         } else if is_read_only {
@@ -85,6 +91,7 @@ impl ServerStatus {
             role,
             name: cluster.unwrap_or_else(|| server_name(&found)),
             group: group.map(str::to_owned),
+            is_in_group: has_majority == Some(true),
             is_galera,
             is_donor,
         })
@@ -106,13 +113,13 @@ pub(super) fn server_name(variables: &HashMap<String, String>) -> String {
     }
 }
 
-/// Whether a member is outside of its group, or cut off from most of it. Returns false if the
-/// database user is not allowed to list the members.
-async fn lacks_replication_group_majority(
+/// Whether a member has joined its group, and reaches most of it. Returns `None` if the database
+/// user is not allowed to list the members.
+async fn has_replication_group_majority(
     connection: &mut MySqlConnection,
-) -> Result<bool, sqlx::Error> {
+) -> Result<Option<bool>, sqlx::Error> {
     let members = match connection.fetch_all(SELECT_GROUP_MEMBER_STATES).await {
-        Err(sqlx::Error::Database(_)) => return Ok(false),
+        Err(sqlx::Error::Database(_)) => return Ok(None),
         members => members?,
     };
     let mut reachable = 0;
@@ -120,5 +127,5 @@ async fn lacks_replication_group_majority(
         let state: String = member.try_get_unchecked(0)?;
         reachable += usize::from(state == "ONLINE" || state == "RECOVERING");
     }
-    Ok(!members.is_empty() && 2 * reachable <= members.len())
+    Ok((!members.is_empty()).then_some(2 * reachable > members.len()))
 }

@@ -278,10 +278,9 @@ impl LastWriter {
 
     /// Whether this is the last writer, or a member of its Galera cluster or its group.
     fn shares_orders_with(&self, host: usize, report: &HostReport) -> bool {
-        let group = &self.report.status.group;
         self.is_same_server(host, report)
             || self.report.has_same_origin(report)
-            || group.is_some() && *group == report.status.group
+            || report.status.is_in_group && report.status.group == self.report.status.group
     }
 }
 

@@ -27,6 +27,7 @@ fn report(host: usize, letter: char) -> Option<HostReport> {
             role,
             name,
             group: "PQ".contains(letter).then(|| letter.to_string()),
+            is_in_group: "PQ".contains(letter),
             is_galera,
             is_donor: letter == 'd',
         },

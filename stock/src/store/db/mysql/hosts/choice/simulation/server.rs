@@ -51,6 +51,7 @@ impl Server {
                 role,
                 name: if is_galera { 0 } else { self.name }.to_string(),
                 group: (self.kind == Kind::Group).then(|| "group".to_owned()),
+                is_in_group: self.kind == Kind::Group && self.is_writable,
                 is_galera,
                 is_donor: false,
             },

@@ -58,7 +58,8 @@ impl Shell {
             folder,
             commands: 0,
         };
-        let outcome = shell.run(&format!("{UNSET_SETTINGS}\n{before}"));
+        // The trap ends the jobs if the test is killed, which closes the shell's input.
+        let outcome = shell.run(&format!("trap 'kill 0' EXIT; {UNSET_SETTINGS}\n{before}"));
         assert_eq!(outcome.status, Some(0), "{outcome:#?}");
         shell
     }

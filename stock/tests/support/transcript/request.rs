@@ -112,6 +112,7 @@ impl Requests {
             None if values.contains("\"replayed\"") => {}
             None => parts.push(json!({"body": {"replayed": ABSENT}})),
         }
+        assert_eq!(words.next(), None, "not an expectation, in {response}");
         for value in Deserializer::from_str(values).into_iter::<Value>() {
             parts.push(match value.expect("JSON after the status") {
                 Value::String(detail) => json!({"body": {"detail": detail}}),

@@ -110,7 +110,14 @@ async fn a_detached_replica_is_not_used(pair: &Pair, instance: &mut Instance) {
 
     cluster::demote(pair.replica().server).await;
     pair.restart_primary().await;
-    instance.until_logged("only reading").await;
+    let is_up = format!(
+        r#"stock_database_up{{host="{}"}}"#,
+        pair.primary().server.addr()
+    );
+    eventually_within(ELECTION, async || {
+        instance.service.figure(&is_up).await > 0.0
+    })
+    .await;
     pair.open_primary().await;
     instance.sell("later").await;
     let client = &instance.service.client;

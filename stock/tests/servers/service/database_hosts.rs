@@ -93,7 +93,7 @@ async fn a_former_primary_does_not_sell_while_its_successor_is_read_only() {
     until_refused(&service, &former).await;
     assert_eq!(buy(&service, "second").await, 503);
     demote(&former).await;
-    eventually(async || service.log().contains("only reading")).await;
+    eventually(async || service.log().contains("takes writes; make the one")).await;
     set_read_only(&successor, "OFF").await;
     eventually(async || buy(&service, "second").await == 409).await;
 }

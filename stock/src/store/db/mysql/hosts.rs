@@ -189,7 +189,8 @@ impl PoolFactory {
             WaitReason::MayBeOutdated(host) => format!(
                 "{} takes writes but may be outdated, so this instance will not use it. If it has \
                  the latest orders, or the host that had them is lost, {CONFIRM_ADVICE}. \
-                 Otherwise {DEMOTE_ADVICE}. Then bring the primary back",
+                 If another host has them, bring that one back, but first keep this one from \
+                 taking writes: {DEMOTE_ADVICE}. See \"When instances wait\" in the manual",
                 label(host)
             ),
             WaitReason::NoWriter => "no database host takes writes; make the one with the latest \

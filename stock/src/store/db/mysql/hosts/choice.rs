@@ -215,17 +215,17 @@ impl HostChooser {
     }
 
     /// Chooses the host to read from while no host takes writes. An instance does not change hosts
-    /// for that, because a replica may have older records.
+    /// for that, because a replica may have older records. For the same reason, one that is waiting
+    /// goes on waiting.
     fn choose_reader(&self) -> Option<HostChoice> {
-        let mut readers = self.with_role(Role::ReadOnly);
-        match readers.find(|(host, _)| self.last_used.is_none_or(|last| last == *host)) {
-            Some((host, report)) => {
-                let status = report.status.clone();
-                Some(HostChoice::Reader { host, status })
-            }
-            None => matches!(self.choice, Some(HostChoice::Waiting(_)))
-                .then_some(HostChoice::Waiting(WaitReason::NoWriter)),
+        if matches!(self.choice, Some(HostChoice::Waiting(_))) {
+            return Some(HostChoice::Waiting(WaitReason::NoWriter));
         }
+        let mut readers = self.with_role(Role::ReadOnly);
+        let (host, report) =
+            readers.find(|(host, _)| self.last_used.is_none_or(|last| last == *host))?;
+        let status = report.status.clone();
+        Some(HostChoice::Reader { host, status })
     }
 
     fn with_role(&self, role: Role) -> impl Iterator<Item = (usize, &HostReport)> {

@@ -111,13 +111,13 @@ fn only_a_check_that_began_after_the_promotion_shows_an_overlap() {
 
 #[test]
 fn a_replica_that_was_promoted_early_is_used_only_after_it_was_read_only_again() {
-    for (ended, step, waiting) in [("-W", "-r", "wait"), ("rW", "rr", "read 0")] {
+    for (ended, step) in [("-W", "-r"), ("rW", "rr")] {
         assert_history(&[
             ("Wr", "write 0"),
             ("WW", "write 0"),
             ("WW", "write 0"),
             (ended, "doubt 1"),
-            (step, waiting),
+            (step, "wait"),
             (ended, "write 1"),
         ]);
     }
@@ -148,7 +148,7 @@ fn a_primary_that_returns_next_to_a_writable_replica_waits_for_the_operator() {
         ("-W", "doubt 1"),
         ("WW", NEITHER),
         ("Wr", "doubt 0"),
-        ("rr", "read 0"),
+        ("rr", "wait"),
         ("Wr", "write 0"),
     ]);
 }

@@ -112,7 +112,6 @@ async fn a_failing_transcript_shows_its_file_its_line_and_both_responses() {
         ("GET /v1/stocks/1/0", " -> 200\n  x-cache: far", "x-cache"),
         ("sql SELECT stock FROM product_stocks", " -> 4", "3"),
         ("levels", " -> =4", "=3"),
-        ("expire 7", "", "none"),
         ("$ echo one", " -> 1", "status 0"),
         ("$ echo one; echo two", "\n  t…\n  o…", "one\ntwo"),
         ("$ echo one >&2", "", "! one"),
@@ -128,6 +127,23 @@ async fn a_failing_transcript_shows_its_file_its_line_and_both_responses() {
             "{failure}"
         );
         assert!(got.contains(real), "{failure}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mistake_in_a_transcript_fails_with_its_line() {
+    for step in [
+        "GET /v1/stocks",
+        "GET /v1/stocks -> 200 {",
+        "GET /v1/orders/$unknown -> 404",
+        "GET /v1/orders/7 -> 404 not_found\n  X-Cache: far",
+        "levels\n  GET /v1/stocks -> 404",
+        "expire 7",
+        "new shops",
+    ] {
+        let text = format!("# A comment.\n{step}");
+        let failure = play("a.txt", &text, ON_SQLITE).await.unwrap_err();
+        assert!(failure.starts_with("a.txt:2: "), "{failure}");
     }
 }
 

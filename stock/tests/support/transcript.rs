@@ -4,8 +4,10 @@ mod request;
 pub(crate) mod shop;
 mod step;
 
+use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt as _;
 use testkit::{PATIENCE, is_like};
 
 use self::request::Requests;
@@ -40,10 +42,17 @@ pub(crate) async fn play(file: &str, text: &str, setup: Setup) -> Result<(), Str
     let mut steps = step::parse(text).into_iter().chain([end]).peekable();
     while let Some(Step { line, head, rest }) = steps.next() {
         println!("{line}: {head:.200}");
-        let failure = |Mismatch { expected, real }| {
-            format!("{file}:{line}: {head:.200}\nexpected: {expected}\n     got: {real}")
-        };
-        player.step(&head, &rest).await.map_err(failure)?;
+        let place = format!("{file}:{line}: {head:.200}");
+        match AssertUnwindSafe(player.step(&head, &rest))
+            .catch_unwind()
+            .await
+        {
+            Ok(Ok(())) => {}
+            Ok(Err(Mismatch { expected, real })) => {
+                return Err(format!("{place}\nexpected: {expected}\n     got: {real}"));
+            }
+            Err(_) => return Err(format!("{place}\ncannot be played; see the panic above")),
+        }
         if head == "new shop" && steps.peek().is_some() {
             player.shop = Shop::open(setup).await;
         }
@@ -68,24 +77,28 @@ impl Player {
                 std::fs::write(self.shop.shell.path(argument), lines).unwrap();
                 Ok(())
             }
-            "sql" => {
-                let (statement, expected) = split_at_arrow(argument);
-                let rows = self.shop.backend.query(statement).await;
-                let cells = rows.into_iter().flatten().map(Option::unwrap_or_default);
-                compare(expected, &Vec::from_iter(cells).join(" "))
-            }
-            "levels" => compare(split_at_arrow(head).1, &self.shop.levels().await),
-            "expire" => {
-                let (order, condition) = argument.split_once(" where ").unwrap_or((argument, "1"));
-                let count = self.shop.expire(order, condition).await;
-                compare(
-                    "a hold to expire",
-                    ["none", "a hold to expire"][count.min(1)],
-                )
-            }
-            "new" => self.command(&self.shop.final_check(), &[]),
-            _ => compare("a request, a command or a directive", word),
+            _ => self.directive(&format!("{head} {}", rest.join(" "))).await,
         }
+    }
+
+    async fn directive(&mut self, text: &str) -> Result<(), Mismatch> {
+        let (action, expected) = split_at_arrow(text);
+        let real = match action.split_once(' ').unwrap_or((action, "")) {
+            ("sql", statement) => self.shop.query(statement).await,
+            ("levels", "") => self.shop.levels().await,
+            ("expire", holds) => {
+                let (order, condition) = holds.split_once(" where ").unwrap_or((holds, "1"));
+                self.shop.expire(order, condition).await;
+                String::new()
+            }
+            ("new", "shop") => return self.command(&self.shop.final_check(), &[]),
+            _ => panic!("unknown step; one that continues must be indented by two spaces"),
+        };
+        if is_like(&real, expected) {
+            return Ok(());
+        }
+        let expected = expected.to_owned();
+        Err(Mismatch { expected, real })
     }
 
     async fn until(&mut self, head: &str, rest: &[String]) -> Result<(), Mismatch> {
@@ -135,14 +148,4 @@ impl Player {
 fn split_at_arrow(text: &str) -> (&str, &str) {
     let (action, expected) = text.split_once("->").unwrap_or((text, ""));
     (action.trim(), expected.trim())
-}
-
-fn compare(expected: &str, real: &str) -> Result<(), Mismatch> {
-    if is_like(real, expected) {
-        return Ok(());
-    }
-    Err(Mismatch {
-        expected: expected.to_owned(),
-        real: real.to_owned(),
-    })
 }

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
@@ -13,7 +14,7 @@ use crate::folder::Folder;
 pub const UNSET_SETTINGS: &str = "unset ${!DATABASE_@} ${!REDIS_@} ${!REDLOCK_@} ${!STOCK_@}";
 
 /// One bash in an empty folder. Its variables, functions and jobs last from command to command,
-/// until it is dropped, or for at most five minutes.
+/// until it is dropped.
 #[derive(Debug)]
 pub struct Shell {
     bash: Child,
@@ -45,21 +46,20 @@ impl Shell {
         let folder = Folder::create().expect("a folder");
         let work = folder.path().join("work");
         fs::create_dir(&work).expect("a working folder");
-        let mut bash = Command::new("timeout")
-            .args(["300", "bash"])
+        let mut bash = Command::new("bash")
+            .process_group(0)
             .current_dir(work)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .expect("bash and timeout are there");
+            .expect("bash is there");
         let mut shell = Self {
             statuses: BufReader::new(bash.stdout.take().expect("it is piped")),
             bash,
             folder,
             commands: 0,
         };
-        // The trap ends the jobs if the test is killed, which closes the shell's input.
-        let outcome = shell.run(&format!("trap 'kill 0' EXIT; {UNSET_SETTINGS}\n{before}"));
+        let outcome = shell.run(&format!("{UNSET_SETTINGS}\n{before}"));
         assert_eq!(outcome.status, Some(0), "{outcome:#?}");
         shell
     }
@@ -99,7 +99,7 @@ impl Shell {
 
 impl Drop for Shell {
     fn drop(&mut self) {
-        // `timeout` leads a process group, which has the shell and its jobs.
+        // The group has the shell and its jobs.
         let _ = kill_process_group(Pid::from_child(&self.bash), Signal::KILL);
         let _ = self.bash.wait();
     }

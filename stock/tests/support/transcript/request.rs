@@ -147,9 +147,11 @@ impl Requests {
     /// Replaces each `$NAME` by its captured value, longer names first.
     fn fill(&self, text: &str, show: fn(&Value) -> String) -> String {
         let values = self.captured.iter().rev();
-        values.fold(text.to_owned(), |text, (name, value)| {
+        let filled = values.fold(text.to_owned(), |text, (name, value)| {
             text.replace(&format!("${name}"), &show(value))
-        })
+        });
+        assert!(!filled.contains('$'), "an unknown name in {filled}");
+        filled
     }
 }
 

@@ -39,7 +39,7 @@ pub(super) struct Shop {
     /// Starts with the first request.
     service: Option<Service>,
     pub(super) shell: Shell,
-    pub(super) backend: Backend,
+    backend: Backend,
     setup: Setup,
     settings: Vec<(&'static str, String)>,
     redis: Option<RedisServer>,
@@ -111,17 +111,25 @@ impl Shop {
         }
     }
 
-    /// Ends the time of an order's holds, and waits until the service has unlocked them. Returns
-    /// their number.
-    pub(super) async fn expire(&mut self, order: &str, condition: &str) -> usize {
+    /// Ends the time of an order's holds, and waits until the service has unlocked them.
+    pub(super) async fn expire(&self, order: &str, condition: &str) {
         let holds = format!("expires_at IS NOT NULL AND order_id = '{order}' AND {condition}");
         let timed = format!("SELECT id FROM stock_holds WHERE {holds}");
-        let count = self.backend.run_sql(&timed).await.len();
+        let found = self.backend.run_sql(&timed).await;
+        assert!(
+            !found.is_empty(),
+            "the order has no such hold with `expires_in`"
+        );
         let overdue = "UPDATE stock_holds SET expires_at = '2020-01-01 00:00:00.000'";
         let backend = &self.backend;
         backend.run_sql(&format!("{overdue} WHERE {holds}")).await;
         eventually(async || backend.run_sql(&timed).await.is_empty()).await;
-        count
+    }
+
+    /// The cells of a statement's result, separated by spaces.
+    pub(super) async fn query(&self, statement: &str) -> String {
+        let cells = self.backend.query(statement).await.into_iter().flatten();
+        Vec::from_iter(cells.map(Option::unwrap_or_default)).join(" ")
     }
 
     /// The stock of all records in the database, as `SKU=UNITS` or `SKU@WAREHOUSE=UNITS`.

@@ -5,6 +5,7 @@
 //! if no other takes writes, and it is the [`LastWriter`] or a [`Standby`]. Otherwise it waits for
 //! the operator. "Choosing a database host" in `docs/design.md` gives the reasons and the limits.
 
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 use super::report::HostReport;
@@ -78,6 +79,9 @@ struct Standby {
 #[derive(Debug)]
 struct LastWriter {
     host: usize,
+    /// The hosts of the URL that have led to this server. Any may be the first to respond after a
+    /// restart.
+    addresses: BTreeSet<usize>,
     report: HostReport,
 }
 
@@ -97,7 +101,7 @@ impl HostChooser {
         };
         // A new instance knows no history, so it has to trust the only writable host.
         let first = chooser.with_role(Role::Writer).next();
-        chooser.last_writer = first.map(|(host, report)| LastWriter::new(host, report));
+        chooser.last_writer = first.map(|(host, report)| chooser.describe_writer(host, report));
         chooser.update_choice();
         chooser
     }
@@ -159,12 +163,26 @@ impl HostChooser {
         };
         if let HostChoice::Writer { host, .. } = choice {
             let report = self.hosts[host].report.as_ref();
-            self.last_writer = report.map(|report| LastWriter::new(host, report));
+            self.last_writer = report.map(|report| self.describe_writer(host, report));
         }
         if let HostChoice::Writer { host, .. } | HostChoice::Reader { host, .. } = choice {
             self.last_used = Some(host);
         }
         self.choice = Some(choice);
+    }
+
+    fn describe_writer(&self, host: usize, report: &HostReport) -> LastWriter {
+        let last = self.last_writer.as_ref();
+        let known = last.filter(|last| last.is_same_server(host, report));
+        let mut addresses = known.map_or_default(|last| last.addresses.clone());
+        let writers = self.with_role(Role::Writer);
+        let same_process = writers.filter(|(_, other)| other.has_same_origin(report));
+        addresses.extend(same_process.map(|(address, _)| address));
+        LastWriter {
+            host,
+            addresses,
+            report: report.clone(),
+        }
     }
 
     /// Returns `None` if no host takes writes.
@@ -194,7 +212,7 @@ impl HostChooser {
     fn kept_writer(&self) -> Option<(usize, &HostReport)> {
         let last = self.last_writer.as_ref().filter(|_| self.has_writer)?;
         self.with_role(Role::Writer)
-            .find(|(host, report)| last.is_same_server(*host, report))
+            .find(|(host, report)| *host == last.host && last.is_same_server(*host, report))
     }
 
     /// Whether a writable host may be used if no other takes writes.
@@ -265,15 +283,10 @@ impl Standby {
 }
 
 impl LastWriter {
-    fn new(host: usize, report: &HostReport) -> Self {
-        let report = report.clone();
-        Self { host, report }
-    }
-
     /// Whether this is the last writer, which may have restarted. The name alone does not show
     /// that, because a copy of its disk has the same one.
     fn is_same_server(&self, host: usize, report: &HostReport) -> bool {
-        host == self.host && report.status.name == self.report.status.name
+        self.addresses.contains(&host) && report.status.name == self.report.status.name
     }
 
     /// Whether this is the last writer, or a member of its Galera cluster or its group.

@@ -93,6 +93,13 @@ fn an_instance_resumes_on_its_writer_after_a_restart() {
 }
 
 #[test]
+fn a_server_with_two_addresses_may_come_back_on_either() {
+    let outage = [("SS", "write 0"), ("-S", "write 1"), ("--", "write 1")];
+    assert_history(&[&outage[..], &[("C-", "write 0"), ("CC", "write 0")]].concat());
+    assert_history(&[("S-", "write 0"), ("--", "write 0"), ("-C", "doubt 1")]);
+}
+
+#[test]
 fn only_a_check_that_began_after_the_promotion_shows_an_overlap() {
     let start_time = Instant::now();
     for (began, expected) in [(1, "write 1"), (3, "doubt 1")] {

@@ -77,7 +77,8 @@ const PING_NAME_TIMEOUT: Duration = Duration::from_millis(500);
 pub struct ResidentConfig {
     /// The Redis that takes the orders. It must not evict.
     pub redis: RedisResult<ConnectionInfo>,
-    /// Whose waiting orders the repository takes over. By default only those of its own database.
+    /// Decides whether the repository takes over the waiting orders of another database. By
+    /// default it does not.
     pub purpose: Purpose,
     /// Opens and releases records even if the database names another Redis, as the commands for
     /// repairs must. The default is false.

@@ -1,5 +1,4 @@
-//! `replace` and `/cancel`: simultaneous requests, retries, bad input, and the errors that a shop
-//! acts on.
+//! `replace` and `cancel`: simultaneous requests, and the calls of the library.
 
 use std::time::{Duration, SystemTime};
 

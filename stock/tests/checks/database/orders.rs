@@ -1,5 +1,4 @@
-//! What keeps the holds of an order together: their expiry, their pruning, their totals and their
-//! customer.
+//! What keeps the holds of an order together: their expiry, their pruning and their customer.
 
 use std::time::{Duration, SystemTime};
 

@@ -1,4 +1,4 @@
-//! The change feed: the changes that consumers get, and invalid cursors.
+//! The change feed: long backlogs, long polls and event streams.
 
 use std::time::{Duration, Instant};
 

@@ -56,7 +56,7 @@ pub(crate) struct Change {
     pub(crate) version: u64,
 }
 
-/// The records after a batch, or those of a list.
+/// The records in the response to a basket or a list request.
 #[derive(Deserialize)]
 struct AllSaid {
     #[serde(alias = "items")]

@@ -108,7 +108,9 @@ const DOUBTFUL_PROCEDURES: [Procedure; 4] = {
 impl World {
     fn undergo_random_events(&mut self) {
         for _ in 0..self.rng.random_range(0..60) {
-            let (event, _) = EVENTS.choose_weighted(&mut self.rng, |it| it.1).unwrap();
+            let (event, _) = EVENTS
+                .choose_weighted(&mut self.rng, |(_, weight)| *weight)
+                .unwrap();
             let host = self.rng.random_range(self.hosts());
             self.undergo(*event, host);
         }

@@ -3,8 +3,8 @@
 //!
 //! A host is `W` if it takes writes, `r` if it is read-only, and `-` if it is silent. `N` takes
 //! writes as a new process. `G` is a synced node of a Galera cluster, `d` a donor, `j` one that is
-//! joining, and `H` a node of another cluster. `P` is the primary of a group, and `Q` that of
-//! another group. Each `S` is an address of one server, and `C` has its name but is another
+//! joining, and `H` a node of another cluster. `P` and `Q` are the primaries of two
+//! different groups. Each `S` is an address of one server, and `C` has its name but is another
 //! process: a copy, or that server after a restart.
 
 use std::time::Duration;
@@ -36,7 +36,11 @@ fn report(host: usize, letter: char) -> Option<HostReport> {
 }
 
 fn start(hosts: &str) -> HostChooser {
-    HostChooser::new(hosts.char_indices().map(|(host, it)| report(host, it)))
+    HostChooser::new(
+        hosts
+            .char_indices()
+            .map(|(host, letter)| report(host, letter)),
+    )
 }
 
 fn describe(chooser: &HostChooser) -> String {
@@ -201,7 +205,10 @@ fn two_addresses_of_a_server_count_as_one_host_but_a_copy_of_it_does_not() {
     ]);
     assert_history(&[("-S", "write 1"), ("CS", "write 1"), ("C-", "doubt 0")]);
     assert_history(&[("CS", NEITHER)]);
-    assert_eq!(["SS", "CS"].map(|it| start(it).primary_count()), [1, 2]);
+    assert_eq!(
+        ["SS", "CS"].map(|hosts| start(hosts).primary_count()),
+        [1, 2]
+    );
 }
 
 #[test]

@@ -39,7 +39,9 @@ impl Link {
     fn ask(&mut self, server: &Server) -> Option<HostReport> {
         let responds = !self.is_cut
             && server.state == State::Running
-            && self.connection.is_none_or(|it| it == server.process);
+            && self
+                .connection
+                .is_none_or(|process| process == server.process);
         self.connection = responds.then_some(server.process);
         responds.then(|| server.report())
     }
@@ -86,7 +88,7 @@ impl Instance {
         servers[host].takes_writes() && !self.links[host].is_cut
     }
 
-    /// The host on which an order would be committed now, whatever the latest check has said.
+    /// The host that would commit an order now. The instance's latest check of it may be outdated.
     pub(super) fn selling_on(&self, servers: &[Server]) -> Option<usize> {
         let &HostChoice::Writer { host, .. } = self.chooser.choice()? else {
             return None;

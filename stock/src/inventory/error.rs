@@ -16,6 +16,7 @@ use crate::engine::JobError;
 use crate::error_chain::chain;
 use crate::repository::RepositoryError;
 use crate::store::StoreError;
+use crate::store::feed::CursorFault;
 
 /// How long to wait before a retry, unless the error knows better.
 const DEFAULT_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -83,7 +84,7 @@ pub(crate) enum ErrorKind {
     #[error("request {0} timed out but may still be applied; retry it with the same id")]
     StillRunning(RequestId),
     #[error("{cause}: discard your copy, get a new cursor, and read all records again")]
-    ChangesPruned { cause: &'static str },
+    ChangesPruned { cause: CursorFault },
 }
 
 impl Error {

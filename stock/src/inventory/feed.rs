@@ -79,7 +79,9 @@ impl Inventory {
     pub async fn latest_cursor(&self) -> Result<ChangeCursor, Error> {
         let arrived = Instant::now();
         let reading = self.recent_head_read(|reading| reading.started_at > arrived);
-        Ok(self.with_timeout(reading).await?.head.decided.clone())
+        let reading = self.with_timeout(reading).await?;
+        let cursor = async { Ok(self.store().cursor_at(&reading.head).await?) };
+        self.with_timeout(self.with_read_permit(cursor)).await
     }
 
     /// Returns the changes after a cursor, whichever process has made them. If there are none yet,
@@ -194,26 +196,12 @@ impl Inventory {
     }
 
     async fn read_page(&self, after: &ChangeCursor, head: &FeedHead) -> Result<ChangePage, Error> {
-        let pruned = |cause| Err(ErrorKind::ChangesPruned { cause }.into());
-        if !head.has_reached(after) {
-            return pruned(
-                "the cursor is newer than the log, so it is from another database or from before a \
-                 restore",
-            );
-        }
-        if head.was_restored_since(after) {
-            return pruned(
-                "the database was restored or has lost changes since the cursor was issued",
-            );
-        }
-        let page = self.store().changes_after_unless_pruned(after, head);
-        let Some(page) = self
+        let page = self.store().changes_after(after, head);
+        let page = self
             .write_back_then_read(WriteBackScope::Nothing, page)
             .await?
-        else {
-            return pruned("changes after the cursor were pruned");
-        };
-        let items = self.with_skus(page.entries, |logged| logged.entry.key);
+            .map_err(|cause| ErrorKind::ChangesPruned { cause })?;
+        let items = self.with_skus(page.items, |logged| logged.entry.key);
         Ok(ChangePage {
             items: items.await?,
             next: page.next,

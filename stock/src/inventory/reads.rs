@@ -16,7 +16,7 @@ use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::RequestId;
 use crate::domain::sku::WithSku;
-use crate::store::feed::FeedPage;
+use crate::store::feed::{CursorFault, FeedPage};
 use crate::store::{MAX_PAGE, Page, PageSize, StoreError};
 
 /// Which pending orders must be written back to the database before a read. An order for a resident
@@ -157,10 +157,10 @@ impl<T: NoteVersions> NoteVersions for Page<T> {
     }
 }
 
-impl NoteVersions for Option<FeedPage> {
+impl NoteVersions for Result<FeedPage<LoggedEntry>, CursorFault> {
     fn note_versions(&self, cache: &Cached) {
-        if let Some(changes) = self {
-            changes.entries.note_versions(cache);
+        if let Ok(changes) = self {
+            changes.items.note_versions(cache);
         }
     }
 }

@@ -5,21 +5,41 @@
 //! The *head* is the set of numbers whose fate is known. A consumer gets the entries that are in
 //! the head but not in its cursor.
 
+/// The end of a query, which adds the fingerprint of the newest entry to its single row. One
+/// statement has one snapshot, so the entry fits the rest of the row.
+macro_rules! with_newest_entry {
+    ($dialect:ident) => {
+        concat!(
+            "id, stock_id, version, ",
+            micros!($dialect, "created_at"),
+            " AS created_at FROM (SELECT 1) AS one LEFT JOIN
+            (SELECT id, stock_id, version, created_at FROM product_stock_logs ORDER BY id DESC LIMIT 1)
+            AS entry ON TRUE"
+        )
+    };
+}
+
 mod cursor;
 mod data_loss;
 mod head;
+mod numbers;
 pub(super) mod pruned;
 mod writers;
 
+use self::data_loss::parse_fingerprint;
 use super::db::pool::Pool;
 use super::db::row::Row;
 use super::db::session::Session;
-use super::db::statement::{Sql, Statement};
+use super::db::statement::{Sql, Statement, micros, sorted_distinct};
 use super::log::lists::{parse_logged_entry, select_in_id_range};
+use super::watermark::EntryFingerprint;
 use super::{Store, StoreError};
 use crate::domain::log::LoggedEntry;
+use crate::domain::operation::StockKey;
 
 pub use self::cursor::ChangeCursor;
+pub(crate) use self::cursor::CursorFault;
+pub(super) use self::numbers::LogNumbers;
 
 const MAX_ENTRIES_PER_RESPONSE: usize = 1_000;
 
@@ -29,35 +49,34 @@ const MAX_GAPS_IN_HEAD: usize = 200;
 
 /// SQLite needs no stored head: it remembers the newest number even when the log is empty, its
 /// numbers have no gaps, and its commits are on disk before they are visible.
-const SELECT_SQLITE_LOG_BOUNDS: Sql = Sql::portable(
+const SELECT_SQLITE_LOG_BOUNDS: Sql = Sql::portable(concat!(
     "SELECT (SELECT MIN(id) FROM product_stock_logs) AS oldest,
         COALESCE((SELECT seq FROM sqlite_sequence WHERE name = 'product_stock_logs'), 0) AS newest,
-        (SELECT number FROM stock_facts WHERE name = 'skipped') AS skipped",
+        (SELECT number FROM stock_facts WHERE name = 'skipped') AS skipped, ",
+    with_newest_entry!(sqlite)
+));
+
+const SELECT_KEYS_IN_ID_RANGE: Sql = Sql::portable(
+    "SELECT DISTINCT variant_id, warehouse_id FROM product_stock_logs WHERE id >= ? AND id < ?",
 );
 
 /// How far consumers can read the log.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FeedHead {
     /// Each of these numbers has an entry on disk, had one, or will never have one.
-    pub(crate) decided: ChangeCursor,
+    pub(super) decided: LogNumbers,
     /// The numbers of the entries that were deleted, or may have been.
-    pruned: ChangeCursor,
+    pruned: LogNumbers,
     /// The largest number that a cursor of this log can have.
     newest: u64,
+    /// The entry with the largest number, which may not be in `decided` yet.
+    newest_entry: Option<EntryFingerprint>,
 }
 
-impl FeedHead {
-    /// Whether the log has reached this cursor's newest number.
-    pub(crate) fn has_reached(&self, cursor: &ChangeCursor) -> bool {
-        cursor.newest() <= self.newest
-    }
-}
-
-/// Log entries after a cursor, and the next cursor.
+/// What follows a cursor, and the next cursor.
 #[derive(Debug)]
-pub(crate) struct FeedPage {
-    /// Sorted by number, which also puts each record's entries in version order.
-    pub(crate) entries: Vec<LoggedEntry>,
+pub(crate) struct FeedPage<T> {
+    pub(crate) items: Vec<T>,
     pub(crate) next: ChangeCursor,
 }
 
@@ -95,61 +114,74 @@ impl Store {
         }
     }
 
-    /// Returns the first entries that are in the head and not in the cursor. `None` if such an
-    /// entry may have been pruned.
-    pub(crate) async fn changes_after_unless_pruned(
+    /// Returns the first entries that are in the head and not in the cursor. They are sorted by
+    /// number, which also puts each record's entries in version order.
+    pub(crate) async fn changes_after(
         &self,
         after: &ChangeCursor,
         head: &FeedHead,
-    ) -> Result<Option<FeedPage>, StoreError> {
-        if !after.covers(&head.pruned) {
-            return Ok(None);
+    ) -> Result<Result<FeedPage<LoggedEntry>, CursorFault>, StoreError> {
+        if let Some(fault) = self.cursor_fault(after, head).await? {
+            return Ok(Err(fault));
         }
-        let mut changes = FeedPage {
-            entries: Vec::new(),
-            next: after.union(&head.decided),
-        };
-        if changes.next == *after {
-            return Ok(Some(changes));
+        let mut unread = head.decided.without(&after.numbers);
+        let mut entries = Vec::new();
+        for range in unread.clone().ranges() {
+            let select = select_in_id_range(range, MAX_ENTRIES_PER_RESPONSE - entries.len());
+            entries.extend(self.query_rows(select, parse_logged_entry).await?);
+            if let Some(last) = entries.get(MAX_ENTRIES_PER_RESPONSE - 1) {
+                unread = unread.up_to(last.id);
+                break;
+            }
         }
+        self.finish_page(entries, after, &unread, head).await
+    }
+
+    /// Returns all records with an entry that is in the head and not in the cursor. The cursor must
+    /// have no [fault](Self::cursor_fault).
+    pub(crate) async fn records_changed_after(
+        &self,
+        after: &ChangeCursor,
+        head: &FeedHead,
+    ) -> Result<Result<FeedPage<StockKey>, CursorFault>, StoreError> {
+        let unread = head.decided.without(&after.numbers);
+        let mut keys = Vec::new();
+        for range in unread.ranges() {
+            let ends = [range.start.into(), range.end.into()];
+            let select = Statement::new(&SELECT_KEYS_IN_ID_RANGE, ends);
+            keys.extend(self.query_rows(select, Row::key).await?);
+        }
+        let keys = sorted_distinct(keys.into_iter());
+        self.finish_page(keys, after, &unread, head).await
+    }
+
+    /// Adds the numbers that were just read to the cursor, unless some of their entries may have
+    /// been pruned since the head was read.
+    async fn finish_page<T>(
+        &self,
+        items: Vec<T>,
+        after: &ChangeCursor,
+        read: &LogNumbers,
+        head: &FeedHead,
+    ) -> Result<Result<FeedPage<T>, CursorFault>, StoreError> {
+        if !read.is_empty() && !after.numbers.covers(&self.pruned_by_now(head).await?) {
+            return Ok(Err(CursorFault::Pruned));
+        }
+        let next = self.cursor_with(after.numbers.union(read), head).await?;
+        Ok(Ok(FeedPage { items, next }))
+    }
+
+    /// Returns the pruned numbers, including those that were pruned after this head was read.
+    async fn pruned_by_now(&self, head: &FeedHead) -> Result<LogNumbers, StoreError> {
         let mut session = self.reads.acquire_session().await?;
-        changes.entries = read_page(&mut session, &head.decided.without(after)).await?;
-        if let Some(last) = changes.entries.get(MAX_ENTRIES_PER_RESPONSE - 1) {
-            changes.next = after.union(&head.decided.up_to(last.id));
-        }
-        // Check for pruned entries after reading the page, because entries may have been pruned
-        // since the head was read.
         let pruned = if self.log_can_have_gaps() {
             pruned::read_pruned_numbers(&mut session, &head.decided).await?
         } else {
             read_sqlite_head(&mut session).await?.pruned
         };
         session.return_to_pool();
-        Ok(after.covers(&pruned).then_some(changes))
+        Ok(pruned)
     }
-}
-
-/// Returns the first entries with these numbers.
-async fn read_page(
-    session: &mut Session,
-    numbers: &ChangeCursor,
-) -> Result<Vec<LoggedEntry>, StoreError> {
-    let mut entries = Vec::new();
-    for range in numbers.ranges() {
-        for row in session
-            .fetch_all(select_in_id_range(
-                range,
-                MAX_ENTRIES_PER_RESPONSE - entries.len(),
-            ))
-            .await?
-        {
-            entries.push(parse_logged_entry(&row)?);
-        }
-        if entries.len() == MAX_ENTRIES_PER_RESPONSE {
-            break;
-        }
-    }
-    Ok(entries)
 }
 
 async fn read_sqlite_head(session: &mut Session) -> Result<FeedHead, StoreError> {
@@ -158,17 +190,18 @@ async fn read_sqlite_head(session: &mut Session) -> Result<FeedHead, StoreError>
         .await?;
     let newest = ends.unsigned("newest")?;
     let oldest = ends.optional_unsigned("oldest")?.unwrap_or(newest + 1);
-    let skipped = ChangeCursor::from_sorted_numbers(ends.optional_unsigned("skipped")?.as_slice());
+    let skipped = LogNumbers::from_sorted_numbers(ends.optional_unsigned("skipped")?.as_slice());
     Ok(FeedHead {
-        decided: ChangeCursor::all_up_to(newest),
-        pruned: ChangeCursor::all_up_to(oldest.saturating_sub(1)).union(&skipped),
+        decided: LogNumbers::all_up_to(newest),
+        pruned: LogNumbers::all_up_to(oldest.saturating_sub(1)).union(&skipped),
         newest,
+        newest_entry: parse_fingerprint(&ends)?,
     })
 }
 
 /// Reads a set of numbers from a column of `stock_feed`.
-fn parse_number_set(row: &Row, column: &str) -> Result<ChangeCursor, StoreError> {
-    ChangeCursor::parse(&row.string(column)?).ok_or_else(|| StoreError::Damaged {
+fn parse_number_set(row: &Row, column: &str) -> Result<LogNumbers, StoreError> {
+    LogNumbers::parse(&row.string(column)?).ok_or_else(|| StoreError::Damaged {
         reason: format!("stock_feed, {column}: not a set of numbers"),
     })
 }

@@ -10,7 +10,7 @@ use super::db::row::Row;
 use super::db::session::Session;
 use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::feed::pruned::PruningLedger;
-use super::feed::{ChangeCursor, FeedHead};
+use super::feed::{FeedHead, LogNumbers};
 use super::records::writes::{Baseline, baselines_statement};
 use super::{Store, StoreError, WritePace, log};
 use crate::domain::operation::StockKey;
@@ -108,7 +108,7 @@ impl Store {
         &self,
         before: SystemTime,
         page: PruningPage,
-        head: &ChangeCursor,
+        head: &LogNumbers,
     ) -> Result<u64, StoreError> {
         let mut session = self.begin().await?.session;
         let ledger = PruningLedger::lock(&mut session, head).await?;
@@ -132,7 +132,7 @@ impl Store {
         &self,
         before: SystemTime,
         page: &mut PruningPage,
-        head: &ChangeCursor,
+        head: &LogNumbers,
     ) -> Result<u64, StoreError> {
         loop {
             let mut reader = self.reads.acquire_session().await?;
@@ -213,7 +213,7 @@ async fn find_prunable_entries(
     session: &mut Session,
     before: SystemTime,
     page: PruningPage,
-    head: &ChangeCursor,
+    head: &LogNumbers,
 ) -> Result<Vec<PruneCandidate>, StoreError> {
     let page = page.rows();
     let mut limit = page;

@@ -80,10 +80,16 @@ impl Followed {
         found
     }
 
+    /// The numbers in the consumer's cursor, without its time.
+    pub(crate) fn numbers(&self) -> &str {
+        let cursor = self.path.trim_start_matches("/v1/changes?after=");
+        cursor.split(",0-").next().unwrap()
+    }
+
     /// Reads until the cursor has no gap. No change may come meanwhile.
     pub(crate) async fn until_no_gap(&mut self) {
         let began = Instant::now();
-        while self.path.contains(',') {
+        while self.numbers().contains(',') {
             assert!(began.elapsed() < SOON, "{}", self.path);
             assert_eq!(self.next().await, []);
         }

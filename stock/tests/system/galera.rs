@@ -47,14 +47,14 @@ async fn on_galera_the_feed_cursor_keeps_a_gap_in_log_ids_until_the_gap_is_old()
     shop.add(2).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1), (2, 2)]);
-    assert_eq!(shop.path, "/v1/changes?after=5,3-3");
+    assert_eq!(shop.numbers(), "5,3-3");
     // The newest entry stays. If it changed, the service would conclude that the database has gone
     // back in time.
     let later =
         "UPDATE product_stock_logs SET created_at = created_at - INTERVAL 2 MINUTE WHERE id < 5";
     shop.backend.run_sql(later).await;
     assert_eq!(shop.next().await, []);
-    assert_eq!(shop.path, "/v1/changes?after=5");
+    assert_eq!(shop.numbers(), "5");
 }
 
 /// A node aborts a transaction when another node commits a change of its rows. MariaDB can lose

@@ -159,7 +159,7 @@ pub(super) struct ChangeList {
     /// Sorted by `id`. The changes of one record are in `version` order.
     pub(super) items: Vec<LogItem>,
     /// Pass this as `after` in the next request.
-    #[schema(example = "1200,1187-1190")]
+    #[schema(example = "1200,1187-1190,0-1799418637123456")]
     pub(super) next_cursor: String,
 }
 

@@ -1,17 +1,21 @@
-//! A set of log numbers: everything up to the newest one, except for some gaps. Its string form is
-//! the newest number followed by the gaps, such as `1200,1187-1190`.
+//! A position in the change feed, and the check that it belongs to this log.
 //!
-//! A consumer's cursor has the numbers that it has received, and those that will never have an
-//! entry.
+//! A database that has gone back in time uses its numbers again. So a cursor also has the time of
+//! its newest entry, which an entry with a reused number does not share.
 
 use std::fmt;
-use std::ops::Range;
 
-use crate::domain::operation::MAX_INTEGER;
+use super::FeedHead;
+use super::data_loss::find_fingerprint;
+use super::numbers::{LogNumbers, parse_number};
+use crate::store::{Store, StoreError};
 
-/// The maximum number of gaps in a parsed cursor. No version of this program issues cursors with
-/// that many.
-const MAX_PARSED_GAPS: usize = 2_000;
+/// Separates the numbers from the time. No gap starts at 0, and this form keeps a cursor within the
+/// pattern that generated clients check.
+const TIME_SEPARATOR: &str = ",0-";
+
+/// The time of an entry that is not in the log.
+const NO_ENTRY: u64 = 0;
 
 /// A position in the change feed. The default is its start, before the first change.
 ///
@@ -19,157 +23,150 @@ const MAX_PARSED_GAPS: usize = 2_000;
 /// few thousand characters, and is the same as the HTTP service's `next_cursor`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ChangeCursor {
-    /// The ranges are sorted and non-empty, with a gap between any two. Numbers start at 1.
-    ranges: Vec<Range<u64>>,
+    /// The numbers that the consumer has received, and those that will never have an entry.
+    pub(super) numbers: LogNumbers,
+    /// When the entry with the newest number was written, in microseconds since 1970. The start of
+    /// the feed has no time, and neither have the cursors of versions up to 0.2.0.
+    time: Option<u64>,
+}
+
+/// Why the log cannot be read from a cursor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum CursorFault {
+    #[error(
+        "the cursor is newer than the log, so it is from another database or from before a restore"
+    )]
+    AheadOfLog,
+    #[error("the database was restored or has lost changes since the cursor was issued")]
+    Restored,
+    #[error("changes after the cursor were pruned")]
+    Pruned,
 }
 
 impl ChangeCursor {
     /// Parses a cursor. Returns `None` if the service could not have produced this string.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let mut parts = text.split(',');
-        let newest = parse_number(parts.next()?)?;
-        let mut gaps: Vec<Range<u64>> = Vec::new();
-        for part in parts {
-            let (first, last) = part.split_once('-')?;
-            let gap = parse_number(first)?..parse_number(last)? + 1;
-            let previous_end = gaps.last().map_or(0, |previous| previous.end);
-            let is_in_order = previous_end < gap.start && !gap.is_empty() && gap.end <= newest;
-            if !is_in_order || gaps.len() == MAX_PARSED_GAPS {
-                return None;
-            }
-            gaps.push(gap);
-        }
-        Some(Self::all_up_to(newest).without(&Self::from_sorted_ranges(gaps)))
-    }
-
-    /// All numbers up to this one.
-    pub(super) fn all_up_to(newest: u64) -> Self {
-        Self::from_sorted_ranges(std::iter::once(1..newest + 1))
-    }
-
-    /// Builds a set from numbers that are already sorted.
-    pub(super) fn from_sorted_numbers(numbers: &[u64]) -> Self {
-        Self::from_sorted_ranges(numbers.iter().map(|&number| number..number + 1))
-    }
-
-    /// Builds a set from ranges that are already sorted by their start.
-    pub(super) fn from_sorted_ranges(sorted: impl IntoIterator<Item = Range<u64>>) -> Self {
-        let mut ranges: Vec<Range<u64>> = Vec::new();
-        for range in sorted.into_iter().filter(|range| !range.is_empty()) {
-            match ranges.last_mut() {
-                Some(last) if range.start <= last.end => last.end = last.end.max(range.end),
-                _ => ranges.push(range),
-            }
-        }
-        Self { ranges }
-    }
-
-    pub(super) fn ranges(&self) -> &[Range<u64>] {
-        &self.ranges
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.ranges.is_empty()
-    }
-
-    /// The largest number, or 0.
-    pub(super) fn newest(&self) -> u64 {
-        self.ranges.last().map_or(0, |range| range.end - 1)
-    }
-
-    /// The numbers that are missing below the newest one.
-    pub(super) fn gaps(&self) -> Self {
-        Self::all_up_to(self.newest()).without(self)
-    }
-
-    pub(crate) fn contains(&self, number: u64) -> bool {
-        let place = self.ranges.partition_point(|range| range.end <= number);
-        let range = self.ranges.get(place);
-        range.is_some_and(|range| range.contains(&number))
-    }
-
-    /// Whether this set contains every number in `other`.
-    pub(super) fn covers(&self, other: &Self) -> bool {
-        other.without(self).is_empty()
-    }
-
-    pub(super) fn union(&self, other: &Self) -> Self {
-        let mut ranges = [&self.ranges[..], &other.ranges].concat();
-        ranges.sort_by_key(|range| range.start);
-        Self::from_sorted_ranges(ranges)
-    }
-
-    /// Returns the numbers in this set that are not in `other`.
-    pub(super) fn without(&self, other: &Self) -> Self {
-        let mut left = Vec::new();
-        for range in &self.ranges {
-            let mut start = range.start;
-            let first = other.ranges.partition_point(|taken| taken.end <= start);
-            let overlapping = other.ranges[first..].iter();
-            for taken in overlapping.take_while(|taken| taken.start < range.end) {
-                left.push(start..taken.start);
-                start = taken.end;
-            }
-            left.push(start..range.end);
-        }
-        Self::from_sorted_ranges(left)
-    }
-
-    /// Returns the numbers in this set up to and including `last`.
-    pub(super) fn up_to(&self, last: u64) -> Self {
-        let ranges = self.ranges.iter();
-        Self::from_sorted_ranges(ranges.map(|range| range.start..range.end.min(last + 1)))
+        let (numbers, time) = match text.split_once(TIME_SEPARATOR) {
+            Some((numbers, time)) => (numbers, Some(parse_number(time)?)),
+            None => (text, None),
+        };
+        let numbers = LogNumbers::parse(numbers)?;
+        Some(Self { numbers, time })
     }
 }
 
 impl fmt::Display for ChangeCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.newest())?;
-        for gap in self.gaps().ranges {
-            write!(f, ",{}-{}", gap.start, gap.end - 1)?;
+        write!(f, "{}", self.numbers)?;
+        match self.time {
+            Some(time) => write!(f, "{TIME_SEPARATOR}{time}"),
+            None => Ok(()),
         }
-        Ok(())
     }
 }
 
-fn parse_number(digits: &str) -> Option<u64> {
-    let number = digits.parse().ok()?;
-    (number <= MAX_INTEGER && !digits.starts_with('+')).then_some(number)
+impl FeedHead {
+    /// Whether the log has reached this cursor's newest number.
+    pub(crate) fn has_reached(&self, cursor: &ChangeCursor) -> bool {
+        cursor.numbers.newest() <= self.newest
+    }
+
+    /// How many numbers of the head the cursor lacks.
+    pub(crate) fn distance_from(&self, cursor: &ChangeCursor) -> u64 {
+        self.decided.without(&cursor.numbers).len()
+    }
+
+    /// The time of an entry, if the head knows it without a query.
+    fn known_time_of(&self, number: u64) -> Option<u64> {
+        match self.newest_entry {
+            Some(entry) if number < entry.id => None,
+            Some(entry) if number == entry.id => Some(entry.created_at),
+            _ => Some(NO_ENTRY),
+        }
+    }
+}
+
+impl Store {
+    /// Returns a cursor that has all numbers of the head.
+    pub(crate) async fn cursor_at(&self, head: &FeedHead) -> Result<ChangeCursor, StoreError> {
+        self.cursor_with(head.decided.clone(), head).await
+    }
+
+    /// Returns a cursor with these numbers, which the head must have reached.
+    pub(super) async fn cursor_with(
+        &self,
+        numbers: LogNumbers,
+        head: &FeedHead,
+    ) -> Result<ChangeCursor, StoreError> {
+        if numbers.is_empty() {
+            return Ok(ChangeCursor::default());
+        }
+        let time = match head.known_time_of(numbers.newest()) {
+            Some(time) => time,
+            None => self.time_of_entry(numbers.newest()).await?,
+        };
+        let time = Some(time);
+        Ok(ChangeCursor { numbers, time })
+    }
+
+    /// Returns why the log cannot be read from this cursor, if there is a reason.
+    pub(crate) async fn cursor_fault(
+        &self,
+        cursor: &ChangeCursor,
+        head: &FeedHead,
+    ) -> Result<Option<CursorFault>, StoreError> {
+        Ok(if !head.has_reached(cursor) {
+            Some(CursorFault::AheadOfLog)
+        } else if head.was_restored_since(&cursor.numbers) {
+            Some(CursorFault::Restored)
+        } else if !cursor.numbers.covers(&head.pruned) {
+            Some(CursorFault::Pruned)
+        } else {
+            let is_lost = self.has_lost_newest_entry_of(cursor, head).await?;
+            is_lost.then_some(CursorFault::Restored)
+        })
+    }
+
+    /// Whether the cursor's newest entry differs, or is missing without having been pruned.
+    async fn has_lost_newest_entry_of(
+        &self,
+        cursor: &ChangeCursor,
+        head: &FeedHead,
+    ) -> Result<bool, StoreError> {
+        let newest = cursor.numbers.newest();
+        let Some(time) = cursor.time else {
+            return Ok(false);
+        };
+        // The head may be older than a prune, so it can only confirm a cursor.
+        if head.known_time_of(newest) == Some(time) {
+            return Ok(false);
+        }
+        Ok(match self.time_of_entry(newest).await? {
+            found if found == time => false,
+            NO_ENTRY => !self.pruned_by_now(head).await?.contains(newest),
+            _ => true,
+        })
+    }
+
+    async fn time_of_entry(&self, number: u64) -> Result<u64, StoreError> {
+        let mut session = self.reads.acquire_session().await?;
+        let entry = find_fingerprint(&mut session, number).await?;
+        session.return_to_pool();
+        Ok(entry.map_or(NO_ENTRY, |entry| entry.created_at))
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// The numbers from 1 to 6 whose bits are set.
-    fn of_bits(bits: u64) -> ChangeCursor {
-        let numbers: Vec<_> = (1..=6).filter(|n| bits & (1 << (n - 1)) != 0).collect();
-        ChangeCursor::from_sorted_numbers(&numbers)
-    }
-
     #[test]
-    fn feed_cursors_behave_like_sets_of_log_entry_ids() {
-        for a in 0..64 {
-            let set = of_bits(a);
-            assert_eq!(ChangeCursor::parse(&set.to_string()).unwrap(), set);
-            for last in 1..=6 {
-                assert_eq!(set.up_to(last), of_bits(a & ((1 << last) - 1)));
-                assert_eq!(set.contains(last), a & (1 << (last - 1)) != 0);
-            }
-            for b in 0..64 {
-                assert_eq!(set.union(&of_bits(b)), of_bits(a | b));
-                assert_eq!(set.without(&of_bits(b)), of_bits(a & !b));
-                assert_eq!(set.covers(&of_bits(b)), a & b == b);
-            }
+    fn a_feed_cursor_keeps_its_text_with_or_without_a_time() {
+        for text in ["0", "13", "6,1-2,5-5", "13,0-0", "6,1-2,0-1799418637123456"] {
+            assert_eq!(ChangeCursor::parse(text).unwrap().to_string(), text);
         }
-    }
-
-    #[test]
-    fn a_feed_cursor_is_formatted_as_the_newest_id_and_the_gaps() {
-        assert_eq!(ChangeCursor::from_sorted_numbers(&[]).to_string(), "0");
-        assert_eq!(
-            ChangeCursor::from_sorted_numbers(&[3, 4, 6]).to_string(),
-            "6,1-2,5-5"
-        );
+        for text in [",0-1", "6,0-", "6,0-x", "6,0-1,0-1", "6,0-1,2-3"] {
+            assert_eq!(ChangeCursor::parse(text), None, "{text}");
+        }
     }
 }

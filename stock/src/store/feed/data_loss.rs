@@ -9,9 +9,12 @@
 //! head. If that entry is neither unchanged nor pruned, the numbering jumps and the caches are
 //! cleared too. The caches are also cleared when a connection reaches a different server, because
 //! they can know of commits that are not in the head yet.
+//!
+//! If no process sees the loss, the numbers are used again, and each cursor finds that out from
+//! [the time of its newest entry](super::cursor).
 
 use super::pruned::PruningLedger;
-use super::{ChangeCursor, FeedHead, read_sqlite_head};
+use super::{FeedHead, LogNumbers, read_sqlite_head};
 use crate::store::db::row::Row;
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement, micros};
@@ -22,27 +25,18 @@ use crate::store::{Store, StoreError, facts};
 /// two reads of the head.
 const MIN_LOG_ID_JUMP_AFTER_LOSS: u64 = 1_000_000_000;
 
-/// Builds a query for an [`EntryFingerprint`], given the SQL that follows the table name.
-macro_rules! select_fingerprint {
-    ($rest:literal) => {
-        Sql {
-            mysql: select_fingerprint!(mysql, $rest),
-            sqlite: select_fingerprint!(sqlite, $rest),
-        }
-    };
-    ($dialect:ident, $rest:literal) => {
-        concat!(
-            "SELECT id, stock_id, version, ",
-            micros!($dialect, "created_at"),
-            " AS created_at FROM product_stock_logs ",
-            $rest
-        )
-    };
-}
-
-const SELECT_NEWEST_FINGERPRINT: Sql = select_fingerprint!("ORDER BY id DESC LIMIT 1");
-
-const SELECT_FINGERPRINT_BY_ID: Sql = select_fingerprint!("WHERE id = ?");
+const SELECT_FINGERPRINT: Sql = Sql {
+    mysql: concat!(
+        "SELECT id, stock_id, version, ",
+        micros!(mysql, "created_at"),
+        " AS created_at FROM product_stock_logs WHERE id = ?"
+    ),
+    sqlite: concat!(
+        "SELECT id, stock_id, version, ",
+        micros!(sqlite, "created_at"),
+        " AS created_at FROM product_stock_logs WHERE id = ?"
+    ),
+};
 
 /// Pruning always raises `pruned_version`. The value 0 also means that nothing was
 /// pruned.
@@ -62,7 +56,7 @@ const INSERT_ENTRY_TO_RAISE_AUTO_INCREMENT: Sql = Sql::portable(
 const DELETE_PLACEHOLDER_ENTRY: Sql = Sql::portable("DELETE FROM product_stock_logs WHERE id = ?");
 
 impl Store {
-    /// Makes all cursors of the change feed invalid, after a restore that no instance has seen.
+    /// Makes all cursors of the change feed invalid, even those without a time.
     #[cfg(feature = "service")]
     pub(crate) async fn invalidate_cursors(&self) -> Result<(), StoreError> {
         self.jump_log_numbers_ahead(None).await
@@ -76,15 +70,7 @@ impl Store {
     ) -> Result<FeedHead, StoreError> {
         let mut seen = self.log_watermark.lock().await;
         let mut head = self.stored_head(session).await?;
-        // NOTE: read the newest log entry after `head`, which says how far consumers may read the
-        // log. In the other order, `head` could include entries after `newest`, and the next call
-        // would not notice if they were lost.
-        let mut newest =
-            find_fingerprint(session, Statement::new(&SELECT_NEWEST_FINGERPRINT, [])).await?;
-        if seen
-            .has_log_lost_seen_entries(self, session, &head, newest)
-            .await?
-        {
+        if seen.has_log_lost_seen_entries(self, session, &head).await? {
             // Log entries that this process has seen are gone, for example after a restore. Make
             // the log's ids jump far ahead, so that no id is used twice. Do that before reporting
             // the loss: on a replica that merely lags, this write fails, so there is no false
@@ -97,11 +83,9 @@ impl Store {
             self.data_loss.report();
             *seen = LogWatermark::default();
             head = self.stored_head(session).await?;
-            newest =
-                find_fingerprint(session, Statement::new(&SELECT_NEWEST_FINGERPRINT, [])).await?;
         }
         seen.number = head.newest;
-        seen.entry = newest.or(seen.entry);
+        seen.entry = head.newest_entry.or(seen.entry);
         Ok(head)
     }
 
@@ -110,7 +94,7 @@ impl Store {
     async fn jump_log_numbers_ahead(&self, seen: Option<u64>) -> Result<(), StoreError> {
         let mut session = self.transactions.acquire_session().await?.begin().await?;
         let ledger = if self.log_can_have_gaps() {
-            Some(PruningLedger::lock(&mut session, &ChangeCursor::default()).await?)
+            Some(PruningLedger::lock(&mut session, &LogNumbers::default()).await?)
         } else {
             None
         };
@@ -152,7 +136,7 @@ impl FeedHead {
     /// Whether a cursor is from before a loss of changes. After a restore, the log jumps to one
     /// very large number, and marks it as pruned. Ordinary pruning marks the numbers right after
     /// the cursor. So a single, distant pruned number means a restore.
-    pub(crate) fn was_restored_since(&self, cursor: &ChangeCursor) -> bool {
+    pub(super) fn was_restored_since(&self, cursor: &LogNumbers) -> bool {
         let missed = self.pruned.without(cursor);
         missed.ranges().first().is_some_and(|first| {
             let is_single = first.end == first.start + 1;
@@ -170,8 +154,8 @@ impl LogWatermark {
         store: &Store,
         session: &mut Session,
         head: &FeedHead,
-        newest: Option<EntryFingerprint>,
     ) -> Result<bool, StoreError> {
+        let newest = head.newest_entry;
         let reuses_numbers = newest.is_some_and(|entry| head.pruned.contains(entry.id));
         if head.newest < self.number || reuses_numbers {
             return Ok(true);
@@ -179,12 +163,7 @@ impl LogWatermark {
         let Some(entry) = self.entry.filter(|entry| Some(*entry) != newest) else {
             return Ok(false);
         };
-        if let Some(found) = find_fingerprint(
-            session,
-            Statement::new(&SELECT_FINGERPRINT_BY_ID, [entry.id.into()]),
-        )
-        .await?
-        {
+        if let Some(found) = find_fingerprint(session, entry.id).await? {
             return Ok(found != entry);
         }
         let record = Statement::new(
@@ -202,23 +181,24 @@ impl LogWatermark {
     }
 }
 
-async fn find_fingerprint(
+pub(super) async fn find_fingerprint(
     session: &mut Session,
-    statement: Statement<'_>,
+    number: u64,
 ) -> Result<Option<EntryFingerprint>, StoreError> {
-    session
-        .fetch_all(statement)
-        .await?
-        .first()
-        .map(parse_fingerprint)
-        .transpose()
+    let select = Statement::new(&SELECT_FINGERPRINT, [number.into()]);
+    let rows = session.fetch_all(select).await?;
+    rows.first().map_or(Ok(None), parse_fingerprint)
 }
 
-fn parse_fingerprint(row: &Row) -> Result<EntryFingerprint, StoreError> {
-    Ok(EntryFingerprint {
-        id: row.row_id()?,
+/// Returns `None` if the row has no entry.
+pub(super) fn parse_fingerprint(row: &Row) -> Result<Option<EntryFingerprint>, StoreError> {
+    let Some(id) = row.optional_unsigned("id")? else {
+        return Ok(None);
+    };
+    Ok(Some(EntryFingerprint {
+        id,
         stock_id: row.unsigned("stock_id")?,
         version: row.unsigned("version")?,
         created_at: row.unsigned("created_at")?,
-    })
+    }))
 }

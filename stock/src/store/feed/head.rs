@@ -23,12 +23,13 @@
 //! Each instance moves the head once a second, so a first cursor needs to read only a second's
 //! entries. While consumers wait, the instance moves it more often, once for all of them.
 
-use super::{ChangeCursor, FeedHead, MAX_GAPS_IN_HEAD, parse_number_set, pruned, writers};
+use super::data_loss::parse_fingerprint;
+use super::{FeedHead, LogNumbers, MAX_GAPS_IN_HEAD, parse_number_set, pruned, writers};
 use crate::failpoint::planted;
 use crate::store::StoreError;
 use crate::store::db::row::Row;
 use crate::store::db::session::Session;
-use crate::store::db::statement::{Sql, Statement};
+use crate::store::db::statement::{Sql, Statement, micros};
 
 /// How many numbers are read at once.
 const LOG_NUMBERS_PER_QUERY: usize = 2_000;
@@ -41,11 +42,11 @@ const MAX_BACKLOG_BEFORE_SKIPPING_OLD: u64 = 100_000;
 /// cluster nodes reject one of two simultaneous writes.
 const MAX_HEAD_WRITE_ATTEMPTS: u32 = 3;
 
-const SELECT_HEAD: Sql = Sql::portable(
+const SELECT_HEAD: Sql = Sql::portable(concat!(
     "SELECT COALESCE((SELECT numbers FROM stock_feed WHERE name = 'head'), '0') AS head,
-        COALESCE((SELECT numbers FROM stock_feed WHERE name = 'pruned'), '0') AS pruned,
-        COALESCE((SELECT MAX(id) FROM product_stock_logs), 0) AS newest",
-);
+        COALESCE((SELECT numbers FROM stock_feed WHERE name = 'pruned'), '0') AS pruned, ",
+    with_newest_entry!(mysql)
+));
 
 /// Always changes the row, so that the server has something to write to disk.
 const UPSERT_HEAD: Sql = Sql::portable(
@@ -58,8 +59,12 @@ pub(super) async fn read(session: &mut Session) -> Result<FeedHead, StoreError> 
     let row = session.fetch_one(Statement::new(&SELECT_HEAD, [])).await?;
     let pruned = parse_number_set(&row, "pruned")?;
     let decided = parse_number_set(&row, "head")?.union(&pruned);
+    let newest_entry = parse_fingerprint(&row)?;
     Ok(FeedHead {
-        newest: row.unsigned("newest")?.max(decided.newest()),
+        newest: newest_entry
+            .map_or(0, |entry| entry.id)
+            .max(decided.newest()),
+        newest_entry,
         decided,
         pruned,
     })
@@ -80,26 +85,26 @@ pub(super) async fn advance(
         pruned: pruned::read_pruned_numbers(session, &decided).await?,
         decided,
         newest,
+        newest_entry: stored.newest_entry,
     })
 }
 
 /// Adds the numbers up to `newest` that have a committed entry, and those that will never have one.
 async fn add_committed_and_unused_numbers(
     session: &mut Session,
-    mut head: ChangeCursor,
+    mut head: LogNumbers,
     newest: u64,
-) -> Result<ChangeCursor, StoreError> {
+) -> Result<LogNumbers, StoreError> {
     if newest - head.newest() > MAX_BACKLOG_BEFORE_SKIPPING_OLD {
         let old = writers::find_minute_old_entry(session, head.newest() + 1, newest).await?;
-        head = ChangeCursor::all_up_to(old)
+        head = LogNumbers::all_up_to(old)
             .without(&head.gaps())
             .union(&head);
     }
     let mut written = None;
     loop {
-        let found =
-            find_committed(session, &ChangeCursor::all_up_to(newest).without(&head)).await?;
-        let seen = head.union(&ChangeCursor::from_sorted_numbers(&found));
+        let found = find_committed(session, &LogNumbers::all_up_to(newest).without(&head)).await?;
+        let seen = head.union(&LogNumbers::from_sorted_numbers(&found));
         let next =
             seen.union(&find_permanent_gaps(session, seen.gaps(), newest, &mut written).await?);
         if next.gaps().ranges().len() > MAX_GAPS_IN_HEAD {
@@ -116,10 +121,10 @@ async fn add_committed_and_unused_numbers(
 /// inserts are known to have ended.
 async fn find_permanent_gaps(
     session: &mut Session,
-    gaps: ChangeCursor,
+    gaps: LogNumbers,
     newest: u64,
     written: &mut Option<u64>,
-) -> Result<ChangeCursor, StoreError> {
+) -> Result<LogNumbers, StoreError> {
     if planted("changes-gaps-forgotten") {
         return Ok(gaps);
     }
@@ -139,7 +144,7 @@ async fn find_permanent_gaps(
 }
 
 /// Moves the head towards `next` as far as [`MAX_GAPS_IN_HEAD`] allows.
-fn advance_within_gap_limit(head: ChangeCursor, next: &ChangeCursor) -> ChangeCursor {
+fn advance_within_gap_limit(head: LogNumbers, next: &LogNumbers) -> LogNumbers {
     let gaps = next.gaps();
     let ends = gaps.ranges().iter().take(MAX_GAPS_IN_HEAD + 1).rev();
     ends.map(|gap| head.union(&next.up_to(gap.start - 1)))
@@ -151,10 +156,7 @@ fn advance_within_gap_limit(head: ChangeCursor, next: &ChangeCursor) -> ChangeCu
 ///
 /// NOTE: this must be one statement. That guarantees that an entry is never found without the
 /// earlier entries of its record.
-async fn find_committed(
-    session: &mut Session,
-    among: &ChangeCursor,
-) -> Result<Vec<u64>, StoreError> {
+async fn find_committed(session: &mut Session, among: &LogNumbers) -> Result<Vec<u64>, StoreError> {
     if among.is_empty() {
         return Ok(Vec::new());
     }
@@ -170,10 +172,10 @@ async fn find_committed(
 /// Returns the gaps in which the log has no row, not even one of an open transaction.
 async fn gaps_without_rows(
     session: &mut Session,
-    gaps: &ChangeCursor,
-) -> Result<ChangeCursor, StoreError> {
+    gaps: &LogNumbers,
+) -> Result<LogNumbers, StoreError> {
     if gaps.is_empty() {
-        return Ok(ChangeCursor::default());
+        return Ok(LogNumbers::default());
     }
     // Lower the isolation level without restoring it, because it applies only to the next
     // statement.
@@ -185,14 +187,14 @@ async fn gaps_without_rows(
     let found: Vec<_> = found.iter().map(Row::row_id).collect::<Result<_, _>>()?;
     let below = |end: u64| found.partition_point(|number| *number < end);
     let gaps = gaps.ranges().iter().cloned();
-    Ok(ChangeCursor::from_sorted_ranges(
+    Ok(LogNumbers::from_sorted_ranges(
         gaps.filter(|gap| below(gap.start) == below(gap.end)),
     ))
 }
 
 /// Builds a query for these numbers in the log. They are inlined as literals, so that the server
 /// scans only these ranges.
-fn select_ids_sql(numbers: &ChangeCursor) -> String {
+fn select_ids_sql(numbers: &LogNumbers) -> String {
     let ranges: Vec<_> = numbers
         .ranges()
         .iter()
@@ -204,7 +206,7 @@ fn select_ids_sql(numbers: &ChangeCursor) -> String {
 
 /// Stores the head. Other sessions can see a commit just before it is on disk, but this commit
 /// reaches the disk after all the commits that the head includes.
-async fn store_head(session: &mut Session, head: &ChangeCursor) -> Result<(), StoreError> {
+async fn store_head(session: &mut Session, head: &LogNumbers) -> Result<(), StoreError> {
     let text = head.to_string();
     let mut attempt = 1;
     loop {
@@ -224,10 +226,10 @@ mod tests {
     #[test]
     fn the_feed_head_stops_advancing_at_the_gap_limit_and_loses_no_entry() {
         let every_other = |numbers: std::ops::Range<u64>| {
-            ChangeCursor::from_sorted_numbers(&numbers.step_by(2).collect::<Vec<_>>())
+            LogNumbers::from_sorted_numbers(&numbers.step_by(2).collect::<Vec<_>>())
         };
         let next = every_other(1..1_000);
-        let moved = advance_within_gap_limit(ChangeCursor::default(), &next);
+        let moved = advance_within_gap_limit(LogNumbers::default(), &next);
         assert_eq!(moved, next.up_to(401));
 
         let head = every_other(2_000..2_300);

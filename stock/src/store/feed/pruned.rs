@@ -6,7 +6,7 @@
 //! So numbers that leave the log unrecorded count as pruned, unless the records' versions show that
 //! no entry is missing.
 
-use super::{ChangeCursor, MAX_GAPS_IN_HEAD, parse_number_set};
+use super::{LogNumbers, MAX_GAPS_IN_HEAD, parse_number_set};
 use crate::domain::operation::MAX_INTEGER;
 use crate::store::StoreError;
 use crate::store::db::session::Session;
@@ -45,9 +45,9 @@ const UPDATE_LEDGER: Sql = Sql::portable(
 
 /// The `pruned` row of `stock_feed`, together with the log's oldest and newest ids.
 pub(in crate::store) struct PruningLedger {
-    pruned: ChangeCursor,
+    pruned: LogNumbers,
     /// The numbers below the oldest entry that are accounted for, as pruned or as never used.
-    checked: ChangeCursor,
+    checked: LogNumbers,
     /// How many deleted entries are accounted for.
     removed: u64,
     revision: u64,
@@ -59,8 +59,8 @@ pub(in crate::store) struct PruningLedger {
 /// been read before this call.
 pub(super) async fn read_pruned_numbers(
     session: &mut Session,
-    head: &ChangeCursor,
-) -> Result<ChangeCursor, StoreError> {
+    head: &LogNumbers,
+) -> Result<LogNumbers, StoreError> {
     let mut ledger = PruningLedger::read(session).await?;
     if ledger.reconcile_unrecorded_deletions(session, head).await? {
         let stored = async {
@@ -84,7 +84,7 @@ impl PruningLedger {
     /// Locks the ledger for a transaction that prunes entries of this head.
     pub(in crate::store) async fn lock(
         session: &mut Session,
-        head: &ChangeCursor,
+        head: &LogNumbers,
     ) -> Result<Self, StoreError> {
         session
             .execute(Statement::new(&CREATE_OR_LOCK_LEDGER, []))
@@ -99,13 +99,11 @@ impl PruningLedger {
     pub(in crate::store) async fn note_pruned(
         mut self,
         session: &mut Session,
-        head: &ChangeCursor,
+        head: &LogNumbers,
         numbers: &[u64],
         deleted: u64,
     ) -> Result<(), StoreError> {
-        self.pruned = self
-            .pruned
-            .union(&ChangeCursor::from_sorted_numbers(numbers));
+        self.pruned = self.pruned.union(&LogNumbers::from_sorted_numbers(numbers));
         // The pruned log ids are stored as ranges, and each id that was never used leaves a gap
         // between two ranges. Keep only the newest `MAX_GAPS_IN_HEAD` gaps, and count the older
         // ones as pruned, so that the stored list stays short.
@@ -151,8 +149,8 @@ impl PruningLedger {
         session: &mut Session,
         skipped: u64,
     ) -> Result<(), StoreError> {
-        self.pruned = ChangeCursor::from_sorted_numbers(&[skipped]);
-        self.checked = ChangeCursor::all_up_to(skipped);
+        self.pruned = LogNumbers::from_sorted_numbers(&[skipped]);
+        self.checked = LogNumbers::all_up_to(skipped);
         self.write_if_unchanged(session).await
     }
 
@@ -175,7 +173,7 @@ impl PruningLedger {
     async fn reconcile_unrecorded_deletions(
         &mut self,
         session: &mut Session,
-        head: &ChangeCursor,
+        head: &LogNumbers,
     ) -> Result<bool, StoreError> {
         let below = self.numbers_below_oldest_entry(head);
         let new = below.without(&self.checked);
@@ -192,7 +190,7 @@ impl PruningLedger {
         Ok(true)
     }
 
-    fn numbers_below_oldest_entry(&self, head: &ChangeCursor) -> ChangeCursor {
+    fn numbers_below_oldest_entry(&self, head: &LogNumbers) -> LogNumbers {
         let last = self.oldest.map(|oldest| oldest.saturating_sub(1));
         head.up_to(last.unwrap_or(MAX_INTEGER))
     }

@@ -123,7 +123,7 @@ async fn a_feed_cursor_from_an_older_release_gets_the_changes_in_its_gaps(mut sh
     shop.path = "/v1/changes?after=6,3-3,5-5".to_owned();
     assert_eq!(shop.next().await, [(1, 1), (1, 2)]);
     shop.until_no_gap().await;
-    assert_eq!(shop.path, "/v1/changes?after=7");
+    assert_eq!(shop.numbers(), "7");
 }
 
 /// Other sessions can see a commit a moment before it is on the disk. A consumer must not know more

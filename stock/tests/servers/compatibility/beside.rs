@@ -178,6 +178,29 @@ async fn old_and_new_versions_pay_and_expire_each_others_holds() -> anyhow::Resu
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
+async fn the_old_version_takes_a_new_cursor_only_without_its_time() -> anyhow::Result<()> {
+    let site = Site::start(Servers::MariaDb).await?;
+    let [old, new] = both(&site).await?;
+    old.expect(&create("1/0", 1, 20)).await?;
+    let newest = async |instance: &Instance| {
+        let list = instance.expect(&get("/v1/changes")).await?;
+        anyhow::Ok(list["next_cursor"].as_str().unwrap().to_owned())
+    };
+    let (of_old, of_new) = (newest(&old).await?, newest(&new).await?);
+    old.expect(&change("sale", "1/0/lock", 1)).await?;
+
+    let after = |cursor: &str| get(&format!("/v1/changes?after={cursor}"));
+    assert_eq!(old.ask(&after(&of_new)).await?["status"], 422);
+    let (cut, _time) = of_new.split_once(",0-").unwrap();
+    for (instance, cursor) in [(&old, cut), (&new, &of_old), (&new, &of_new)] {
+        let list = instance.expect(&after(cursor)).await?;
+        assert_eq!(list["items"][0]["request_id"], "sale", "{cursor}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
 async fn waiting_resident_orders_survive_an_upgrade_and_a_rollback() -> anyhow::Result<()> {
     let site = Site::start(Servers::MariaDb).await?;
     let release = programs::of_release("stock")?;

@@ -79,13 +79,14 @@ async fn rows_read(backend: &Backend) -> i64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn getting_the_first_feed_cursor_does_not_scan_the_log() {
-    let shop = Followed::open(Backend::own_server().await).await;
+    let mut shop = Followed::open(Backend::own_server().await).await;
     commit_changes(&shop.backend, 10_000).await;
     let stored = "SELECT 1 FROM stock_feed WHERE name = 'head' AND numbers = '10002'";
     let is_stored = async || !shop.backend.run_sql(stored).await.is_empty();
     testkit::eventually(is_stored).await;
     let before = rows_read(&shop.backend).await;
-    assert_eq!(shop.newest().await, "/v1/changes?after=10002");
+    shop.path = shop.newest().await;
+    assert_eq!(shop.numbers(), "10002");
     let read = rows_read(&shop.backend).await - before;
     assert!(read < 1_000, "{read} rows");
 }
@@ -101,8 +102,9 @@ async fn the_first_start_of_the_feed_does_not_scan_old_log_entries() {
         FROM seq_1_to_5000";
     backend.run_sql(old_entries).await;
     let (before, url) = (rows_read(&backend).await, backend.url.clone());
-    let shop = Followed::empty(backend, url).await;
-    assert_eq!(shop.newest().await, "/v1/changes?after=250000");
+    let mut shop = Followed::empty(backend, url).await;
+    shop.path = shop.newest().await;
+    assert_eq!(shop.numbers(), "250000");
     let read = rows_read(&shop.backend).await - before;
     assert!(read < 1_000, "{read} rows");
 }

@@ -34,7 +34,7 @@ async fn a_feed_cursor_with_impossible_gap_ranges_is_rejected() {
         "9,2-4,4-5",
         "9,2-3,4-5",
         "9,5-4",
-        "9,0-1",
+        "9,0-1,3-4",
         "9,8-9",
         "9,10-11",
     ];

@@ -3,9 +3,8 @@
 //! The database is the source of truth. A cached record has a version, and an older version never
 //! replaces a newer one:
 //!
-//! - **In Redis** a record is the hash `product_stock:{variant_id}:{warehouse_id}` with the fields
-//!   of the record, for 300 seconds. A script compares versions, writes the record and tells the
-//!   other instances, in one step.
+//! - **In Redis** a record is a hash with its fields, for 300 seconds. A script compares versions,
+//!   writes the record and tells the other instances, in one step.
 //! - **In the process** the cache also keeps the largest version that this instance knows. An older
 //!   record is neither kept nor returned: once a response or a rejection has shown version 7, no
 //!   read here returns version 6. While Redis does not respond, no messages about changes arrive.
@@ -15,19 +14,18 @@
 //! [`Settings::read_timeout`] at most. If many callers miss the same record, one of them reads it
 //! from the database.
 //!
-//! An instance that cannot reach Redis writes its records once it has reconnected. Until then, or
-//! if it dies before, other instances may read the old version for twice [`Settings::ttl`]: once in
-//! Redis, and once in their process.
+//! **Any process may change the database,** with or without Redis. So each instance also
+//! follows the log (`following.rs`), and writes the changed records to Redis.
 //!
-//! **A restored database** has older versions than the cache. [`clear`] raises the generation,
-//! which the key `product_stock:generation` contains, and so does an instance that notices the
-//! loss. From then on records have the keys
-//! `product_stock:g{generation}:{variant_id}:{warehouse_id}`, so that no older record is found.
-//! Every read and write compares the generation and [the owner](crate::redis_owner). So Redis must
-//! be a single server, not a Redis Cluster.
+//! **A restored database** has older versions than the cache. An instance that notices this raises
+//! the generation, which the key `product_stock:generation` contains, and so does [`clear`].
+//! Records have the keys `product_stock:g{generation}:{variant_id}:{warehouse_id}`, so that none of
+//! an older generation is found. Every read and write compares the generation and
+//! [the owner](crate::redis_owner). So Redis must be a single server, not a Redis Cluster.
 
 mod bulk;
 mod cached;
+mod following;
 mod local;
 mod pending;
 mod redis;

@@ -260,11 +260,12 @@ impl Instance {
         step("repository", self.uncached.close(left()).await);
         if let Some(cache) = &self.cache {
             // Wait at most a second for the cache, so that an unreachable Redis does not delay the
-            // shutdown. The outdated records in Redis expire by themselves.
+            // shutdown. The other instances find the remaining changes in the log.
             let flush_timeout = left().min(Duration::from_secs(1));
             if !cache.flush(flush_timeout).await {
                 tracing::info!("some records were not written to the cache in Redis");
             }
+            cache.disconnect();
         }
         if let Some(redlock) = &self.redlock {
             let release_timeout = left().min(Duration::from_secs(2));

@@ -5,8 +5,10 @@
 //! identifies a database. Instead, an instance stores a new token if it starts in a new *place*,
 //! which means on another machine, or with the database on another server or in another file:
 //!
-//! - If the owner's instances find it in their database, they hand Redis over to it.
-//! - If they do not, they use another database, and the new instance is refused.
+//! - If an instance of the owner finds it in its database, it stores a fresh token and hands Redis
+//!   over to that one, which all instances of that database then find. It does not take the token
+//!   that it found, because that may have come with a dump of the other database.
+//! - If they do not find it, they use another database, and the new instance is refused.
 //! - If none is running, the lease ends, and the new instance takes over without their records.
 
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,8 +21,8 @@ use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
 use crate::error_chain::chain;
-use crate::redis::connection::{CACHE_OWNER_KEY, GENERATION_KEY, ORDERS_STREAM_KEY};
-use crate::store::Store;
+use crate::redis::connection::{CACHE_OWNER_KEY, GENERATION_KEY, MARK_KEY, ORDERS_STREAM_KEY};
+use crate::store::{Store, StoreError};
 
 static CLAIM_SCRIPT: LazyLock<Script> =
     LazyLock::new(|| Script::new(include_str!("redis_owner/claim.lua")));
@@ -33,7 +35,7 @@ const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(6);
 const ACQUIRE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Keeps a slow database from using up the lease.
-const TOKEN_READ_TIMEOUT: Duration = Duration::from_secs(2);
+const TOKEN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What an instance wants a Redis for. The script uses these names.
 ///
@@ -52,6 +54,8 @@ pub enum Purpose {
 pub(crate) struct Ownership {
     store: Arc<Store>,
     purpose: Purpose,
+    /// The channel to which the instances of a cache listen. Empty for other purposes.
+    channel: String,
     /// The token that Redis last accepted, or 0.
     accepted: AtomicU64,
     tokens: Mutex<KnownTokens>,
@@ -76,8 +80,17 @@ impl Ownership {
         Self {
             store,
             purpose,
+            channel: String::new(),
             accepted: AtomicU64::new(0),
             tokens: Mutex::default(),
+        }
+    }
+
+    /// The claim of a cache whose instances listen to this channel.
+    pub(crate) fn of_cache(store: Arc<Store>, channel: String) -> Self {
+        Self {
+            channel,
+            ..Self::new(store, Purpose::Cache)
         }
     }
 
@@ -132,12 +145,36 @@ impl Ownership {
             if stored != owner {
                 known.foreign = Some(owner);
             }
-            if stored != known.own {
-                known.own = stored;
+            let next = if owner == known.own && stored != owner {
+                self.token_for_handover(owner, stored).await
+            } else {
+                Some(stored)
+            };
+            if let Some(next) = next.filter(|next| *next != known.own) {
+                known.own = next;
                 (owner, _) = self.claim(&mut known, redis).await?;
             }
         }
         Ok(owner == known.own)
+    }
+
+    /// Stores a new token, to which the next claim hands Redis over. That shuts out the instances
+    /// of any copy that has the present one.
+    pub(crate) async fn replace_token(&self) -> Result<(), StoreError> {
+        let token = self.store.replace_redis_token().await?;
+        self.tokens.lock().await.own = token;
+        Ok(())
+    }
+
+    /// Returns the token to which the owner hands over, after it has found another one in its
+    /// database.
+    async fn token_for_handover(&self, owner: u64, found: u64) -> Option<u64> {
+        match timeout(TOKEN_TIMEOUT, self.store.store_redis_token_after(owner)).await {
+            Ok(Ok(fresh)) => Some(fresh),
+            // A replica has the token of its primary.
+            Ok(Err(StoreError::ReadOnly(_))) => Some(found),
+            _ => None,
+        }
     }
 
     async fn stored_token(&self, known: &mut KnownTokens) -> Option<u64> {
@@ -148,7 +185,7 @@ impl Ownership {
                 self.store.redis_token_for_this_place().await
             }
         };
-        let token = timeout(TOKEN_READ_TIMEOUT, read)
+        let token = timeout(TOKEN_TIMEOUT, read)
             .await
             .ok()?
             .inspect_err(|error| {
@@ -182,10 +219,12 @@ impl Ownership {
         let mut call = CLAIM_SCRIPT.key(owner_key);
         call.key(format!("{owner_key}:lease"))
             .key(format!("{owner_key}:location"))
-            .key(data_key);
+            .key(data_key)
+            .key(MARK_KEY);
         call.arg(token).arg(self.token()).arg(known.location);
         call.arg(format!("{:?}", self.purpose))
-            .arg(ttl.as_millis().to_string());
+            .arg(ttl.as_millis().to_string())
+            .arg(&self.channel);
         let (owner, is_contested) = call.invoke_async(redis).await?;
         if owner == token {
             self.accepted.store(token, Ordering::SeqCst);

@@ -3,8 +3,8 @@
 //! In `copy`, `database`, `feed` and `repository`, an attribute turns a check into tests. Their
 //! names end with the tier and the setup, such as
 //! `concurrent_duplicates_of_a_request_are_applied_once::servers::row_lock`. The checks in
-//! `clusters` have their tiers inside, and those in `transcripts` are text. Those in the other
-//! files take arguments, and the tests of the tiers call them.
+//! `clusters` and `following` have their tiers inside, and those in `transcripts` are text. Those
+//! in the other files take arguments, and the tests of the tiers call them.
 
 #[cfg(feature = "long-tests")]
 mod clusters;
@@ -15,6 +15,8 @@ pub(crate) mod deliveries;
 #[cfg(feature = "server-tests")]
 mod feed;
 pub(crate) mod files;
+#[cfg(feature = "server-tests")]
+pub(crate) mod following;
 #[cfg(feature = "server-tests")]
 mod grants;
 pub(crate) mod inventory;

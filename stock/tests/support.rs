@@ -7,6 +7,8 @@ pub(crate) mod browser;
 #[cfg(feature = "long-tests")]
 pub(crate) mod buyers;
 pub(crate) mod cache;
+#[cfg(feature = "server-tests")]
+pub(crate) mod cached_shop;
 pub(crate) mod changes;
 #[path = "../../examples/checkout/src/checkout.rs"]
 pub(crate) mod checkout;

@@ -84,7 +84,7 @@ impl Cached {
             // found".
             self.shared.single_flight.stop_sharing(row.record.key);
             if is_recent {
-                self.shared.queue_write(row.record.key, Some(row.record));
+                self.shared.queue_write(row.record, stamp);
             }
         }
         Ok(rows)

@@ -24,10 +24,6 @@ use crate::store::{Creation, Store};
 /// cached and have expired during the read, and the old one must not take its place.
 pub(super) const MAX_READ_TIME_FOR_REDIS_WRITE: Duration = Duration::from_secs(5);
 
-/// How long to wait before invalidating records a second time. By then, a transaction with an
-/// unknown outcome has either committed or rolled back.
-const SECOND_INVALIDATION_DELAY: Duration = Duration::from_secs(30);
-
 /// A repository with a cache: a read of one record tries this process, then Redis, then the
 /// database.
 ///
@@ -36,7 +32,7 @@ const SECOND_INVALIDATION_DELAY: Duration = Duration::from_secs(30);
 pub struct Cached {
     inner: Arc<dyn StockRepository>,
     pub(super) shared: Arc<Shared>,
-    _task: Option<Arc<AbortOnDropHandle<RedisResult<!>>>>,
+    task: Option<Arc<AbortOnDropHandle<RedisResult<!>>>>,
 }
 
 impl Cached {
@@ -56,7 +52,7 @@ impl Cached {
         Self {
             inner,
             shared,
-            _task: task,
+            task,
         }
     }
 
@@ -70,7 +66,7 @@ impl Cached {
         }
     }
 
-    /// Waits until Redis has everything that was committed so far. Returns false if that takes
+    /// Waits until Redis has the records that this process has queued. Returns false if that takes
     /// longer than `within`.
     ///
     /// # Cancel safety
@@ -82,8 +78,8 @@ impl Cached {
             .is_ok()
     }
 
-    /// Waits until Redis responds and messages from other instances arrive. Returns false if that
-    /// takes longer than `within`.
+    /// Waits until Redis responds, has caught up with the log, and passes on the messages of other
+    /// instances. Returns false if that takes longer than `within`.
     ///
     /// # Cancel safety
     ///
@@ -93,6 +89,19 @@ impl Cached {
             && timeout(within, self.shared.wait_until_connected())
                 .await
                 .is_ok()
+    }
+
+    /// Disconnects from Redis, so that a closed instance does not count as running.
+    pub(crate) fn disconnect(&self) {
+        if let Some(task) = &self.task {
+            task.abort();
+            self.shared.set_read_connection(None);
+        }
+    }
+
+    /// Whether the cache is connected to Redis, and so reads the head of the log once a second.
+    pub(crate) fn follows_log(&self) -> bool {
+        self.shared.is_connected()
     }
 
     /// Clears the caches of all instances, because the database may have lost changes.
@@ -116,12 +125,6 @@ impl Cached {
             *record = record.filter(|record| !self.shared.is_outdated(record));
         }
         found
-    }
-
-    /// Caches a record in this process, and queues it for Redis.
-    fn cache_record(&self, record: StockRecord, stamp: ReadStamp) {
-        self.shared.local.put_unless_outdated(record, stamp);
-        self.shared.queue_write(record.key, Some(record));
     }
 
     async fn read_from_nearest_level(&self, key: StockKey) -> Result<Read, RepositoryError> {
@@ -169,7 +172,7 @@ impl Cached {
         let record = self.inner.get(key).await?;
         self.shared.local.put_unless_outdated(record, stamp);
         if started.elapsed() < MAX_READ_TIME_FOR_REDIS_WRITE {
-            self.shared.queue_write(key, Some(record));
+            self.shared.queue_write(record, stamp);
         }
         Ok(Read {
             record,
@@ -196,8 +199,7 @@ impl Cached {
         results
     }
 
-    /// Caches the records in a job's result, or invalidates the job's records if its outcome is
-    /// unknown.
+    /// Caches the records in a job's result. If its outcome is unknown, the log will tell.
     async fn update_from_result(&self, result: &JobResult, keys: Vec<StockKey>, stamp: ReadStamp) {
         match result {
             // The request was a retry, so its response repeats the records of the first response,
@@ -224,9 +226,6 @@ impl Cached {
                 Box::pin(self.refresh_from_database(keys)).await;
             }
             Err(JobError::Rejected { records, .. }) => self.cache_if_changed(records, stamp),
-            Err(JobError::Error(RepositoryError::OutcomeUnknown { .. })) => {
-                self.invalidate_now_and_later(keys);
-            }
             Err(_) => {}
         }
     }
@@ -265,44 +264,19 @@ impl Cached {
     /// Reads these records from the database and caches them, because the cache may be outdated.
     pub(crate) async fn refresh_from_database(&self, keys: Vec<StockKey>) {
         let stamp = self.shared.local.new_read_stamp();
-        match timeout(
-            MAX_READ_TIME_FOR_REDIS_WRITE,
-            self.inner.store().read_many(&keys),
-        )
-        .await
-        {
-            Ok(Ok(rows)) => {
-                let rows = rows.iter().filter(|row| row.resident_epoch.is_none());
-                let records: Vec<_> = rows.map(|row| row.record).collect();
-                self.cache_if_changed(&records, stamp);
-            }
-            _ => self.invalidate_now_and_later(keys),
+        let read = self.inner.store().read_many(&keys);
+        if let Ok(Ok(rows)) = timeout(MAX_READ_TIME_FOR_REDIS_WRITE, read).await {
+            let rows = rows.iter().filter(|row| row.resident_epoch.is_none());
+            let records: Vec<_> = rows.map(|row| row.record).collect();
+            self.cache_if_changed(&records, stamp);
         }
     }
 
+    /// Caches a record in this process, and queues it for Redis.
     fn cache_committed(&self, record: StockRecord, stamp: ReadStamp) {
-        self.cache_record(record, stamp);
+        self.shared.local.put_unless_outdated(record, stamp);
+        self.shared.queue_write(record, stamp);
         self.shared.single_flight.stop_sharing(record.key);
-    }
-
-    /// Drops records whose last change has an unknown outcome.
-    ///
-    /// The transaction may still commit after a read has cached the old record again. So the
-    /// records are dropped a second time, when the transaction has certainly ended.
-    fn invalidate_now_and_later(&self, keys: Vec<StockKey>) {
-        let shared = self.shared.clone();
-        let drop_records = move || {
-            for &key in &keys {
-                shared.local.drop_record_keep_min_version(key);
-                shared.single_flight.stop_sharing(key);
-                shared.queue_write(key, None);
-            }
-        };
-        drop_records();
-        tokio::spawn(async move {
-            tokio::time::sleep(SECOND_INVALIDATION_DELAY).await;
-            drop_records();
-        });
     }
 }
 

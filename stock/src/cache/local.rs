@@ -18,7 +18,7 @@ pub(super) struct LocalLevel {
     /// Incremented whenever the subscription to other instances starts or stops, and whenever the
     /// cache is cleared. Records that were cached before the latest reset are ignored.
     reset_count: AtomicU64,
-    /// Incremented whenever the cache is cleared, which also invalidates the minimum versions.
+    /// Incremented whenever the cache is cleared.
     clear_count: AtomicU64,
     /// Whether this instance is receiving cache updates from other instances.
     is_subscribed: AtomicBool,
@@ -43,10 +43,9 @@ struct Entry {
 
 /// A snapshot of the cache's counters, taken before a read. The record that is read is used only if
 /// the cache has not been reset since.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ReadStamp {
     reset_count: u64,
-    clear_count: u64,
     is_subscribed: bool,
 }
 
@@ -67,13 +66,17 @@ impl LocalLevel {
     /// Returns a stamp for a read or a change that starts now.
     pub(super) fn new_read_stamp(&self) -> ReadStamp {
         // NOTE: read `reset_count` first, because a reset raises that counter last. A stamp with
-        // the new `reset_count` then has the new values of the other fields too.
+        // the new `reset_count` then has the new `is_subscribed` too.
         let reset_count = self.reset_count.load(Ordering::SeqCst);
         ReadStamp {
             reset_count,
-            clear_count: self.clear_count.load(Ordering::SeqCst),
             is_subscribed: self.is_subscribed(),
         }
+    }
+
+    /// Whether this instance has been receiving updates since the stamp, and was not cleared.
+    pub(super) fn is_current(&self, stamp: ReadStamp) -> bool {
+        stamp.is_subscribed && stamp.reset_count == self.reset_count.load(Ordering::SeqCst)
     }
 
     /// Returns the cached record, unless it has expired or predates the latest reset.
@@ -101,7 +104,7 @@ impl LocalLevel {
         let mut entries = self.entries.lock();
         let min_version =
             unexpired_entry(&entries, record.key, now).map_or(0, |entry| entry.min_version);
-        if record.version >= min_version && stamp.clear_count == self.clear_count() {
+        if record.version >= min_version {
             let entry = Entry {
                 min_version: record.version,
                 record: Some(record),
@@ -132,13 +135,6 @@ impl LocalLevel {
         }
     }
 
-    /// Drops the record after a change with an unknown outcome. Its minimum version stays.
-    pub(super) fn drop_record_keep_min_version(&self, key: StockKey) {
-        if let Some(mut entry) = self.entries.lock().get_mut(&key) {
-            entry.record = None;
-        }
-    }
-
     fn entry(&self, key: StockKey) -> Option<Entry> {
         unexpired_entry(&self.entries.lock(), key, Instant::now())
     }
@@ -159,10 +155,14 @@ impl LocalLevel {
         self.clear_count.load(Ordering::SeqCst)
     }
 
-    /// Drops all records and versions.
+    /// Drops all records. Their minimum versions stay, so that reads do not go back in time.
     pub(super) fn clear(&self) {
         self.clear_count.fetch_add(1, Ordering::SeqCst);
         self.reset_count.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// Drops the minimum versions, which a database that has lost changes may not reach.
+    pub(super) fn forget_versions(&self) {
         self.entries.lock().clear();
     }
 }
@@ -265,18 +265,15 @@ mod tests {
     }
 
     #[test]
-    fn a_cleared_local_cache_accepts_older_record_versions() {
+    fn a_cleared_local_cache_accepts_older_versions_only_after_a_loss() {
         let local = local();
         let before = local.new_read_stamp();
         local.put_unless_outdated(record(9), before);
         local.clear();
-        assert_eq!((local.get(key()), local.min_version(key())), (None, 0));
+        assert_eq!((local.get(key()), local.min_version(key())), (None, 9));
         local.put_unless_outdated(record(9), before);
-        assert_eq!(
-            (local.get(key()), local.min_version(key())),
-            (None, 0),
-            "its reader had begun before"
-        );
+        assert_eq!(local.get(key()), None, "its reader had begun before");
+        local.forget_versions();
         local.put_unless_outdated(record(2), local.new_read_stamp());
         assert_eq!(local.get(key()), Some(record(2)));
     }
@@ -296,13 +293,5 @@ mod tests {
             );
             local.put_unless_outdated(record(5), local.new_read_stamp());
         }
-    }
-
-    #[test]
-    fn the_local_cache_forgets_a_record_but_keeps_its_minimum_version() {
-        let local = local();
-        local.put_unless_outdated(record(3), local.new_read_stamp());
-        local.drop_record_keep_min_version(key());
-        assert_eq!((local.get(key()), local.min_version(key())), (None, 3));
     }
 }

@@ -1,10 +1,9 @@
--- Writes records unless Redis has newer ones, and removes those whose version is unknown.
--- Tells all instances of each change.
+-- Writes records unless Redis has newer ones, and tells all instances of each change.
 --
 -- KEYS: the generation, the owner, then each record
 -- ARGV: the known generation and owner, the channel, and nine values for each record:
---   its message, its time to live in ms, and its seven fields. Without a version they are ''.
--- A time to live of 0 removes the record at once.
+--   its message, its time to live in ms, and its seven fields.
+-- A record with a time to live of 0 only removes an older one.
 -- Returns how many records were older than those in Redis, or -1 for another generation or owner.
 
 if (tonumber(redis.call('GET', KEYS[1])) or 0) ~= tonumber(ARGV[1]) then return -1 end
@@ -17,15 +16,17 @@ for index = 3, #KEYS do
     unpack(ARGV, first, first + 8)
   -- A table is an error: the key is not a hash.
   local held = redis.pcall('HGET', key, 'version')
-  if version ~= '' and type(held) == 'string' and (tonumber(held) or 0) > tonumber(version) then
+  if type(held) == 'string' and (tonumber(held) or 0) > tonumber(version) then
     older = older + 1
   else
-    if version == '' or type(held) == 'table' then redis.call('DEL', key) end
-    if version ~= '' then
+    if ttl ~= '0' then
+      if type(held) == 'table' then redis.call('DEL', key) end
       redis.call('HSET', key, 'id', id, 'product_id', product, 'stock', stock,
         'available_stock', available, 'locked_stock', locked, 'reserved_stock', reserved,
         'version', version)
       redis.call('PEXPIRE', key, ttl)
+    elseif held ~= version then
+      redis.call('DEL', key)
     end
     if held ~= version then redis.call('PUBLISH', ARGV[3], message) end
   end

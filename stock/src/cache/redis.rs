@@ -1,24 +1,29 @@
-//! The cache level in Redis: records as hashes, read and written in batches, and removed after a
-//! database was restored.
+//! The cache level in Redis: records as hashes, read and written in batches, with their generation
+//! and their mark.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
+use metrics::counter;
 use parking_lot::RwLock;
 use redis::aio::MultiplexedConnection;
-use redis::{IntoConnectionInfo as _, RedisResult, Script, Value};
+use redis::{
+    AsyncCommands as _, IntoConnectionInfo as _, RedisResult, Script, ScriptInvocation, Value,
+};
 
 use super::Settings;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::redis::connection::{CACHE_OWNER_KEY, Connection, GENERATION_KEY};
+use crate::redis::connection::{CACHE_OWNER_KEY, Connection, GENERATION_KEY, MARK_KEY};
 use crate::redis::record::{self, CacheMessage, RECORD_FIELDS, cache_channel_name};
 use crate::redis_address::RedisAddress;
-use crate::redis_owner::{Ownership, Purpose};
+use crate::redis_owner::Ownership;
 use crate::store::Store;
+use crate::store::feed::ChangeCursor;
 
 static PUT_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("put.lua")));
+static MARK_SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("mark.lua")));
 static HEARTBEAT_SCRIPT: LazyLock<Script> =
     LazyLock::new(|| Script::new(include_str!("heartbeat.lua")));
 
@@ -31,15 +36,24 @@ const KEYS_PER_SCAN: u32 = 1_000;
 /// The timeout for each command while clearing the cache.
 const CACHE_CLEAR_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A queued write of one record to Redis.
+/// How many records are written in one call.
+pub(super) const MAX_WRITES_PER_CALL: usize = 256;
+
+/// A write of one record to Redis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct PendingWrite {
-    pub(super) key: StockKey,
-    /// `None` removes the record, because the outcome of its last change is unknown.
-    pub(super) record: Option<StockRecord>,
-    /// When the record expires in Redis: one ttl after the write was queued, so that it cannot
-    /// outlive a newer version.
+pub(super) struct RecordWrite {
+    pub(super) record: StockRecord,
+    /// When the record expires in Redis: one ttl after it was known to be current, so that it
+    /// cannot outlive a newer version. After that, the write only removes an older version.
     pub(super) expires: Instant,
+}
+
+/// The mark and the generation, as Redis had them at one moment.
+#[derive(Debug)]
+pub(super) struct Mark {
+    /// Empty if Redis has no mark.
+    pub(super) text: String,
+    pub(super) generation: u64,
 }
 
 /// The Redis that all instances share.
@@ -57,17 +71,14 @@ pub(super) struct RedisLevel {
 
 impl RedisLevel {
     pub(super) fn new(settings: &Settings, store: Arc<Store>) -> Self {
+        let db = settings.redis.as_ref().map_or(0, |address| address.db);
+        let channel = cache_channel_name(db.into());
         Self {
             connection: RwLock::new(None),
             generation: AtomicU64::new(0),
-            ownership: Ownership::new(store, Purpose::Cache),
+            ownership: Ownership::of_cache(store, channel.clone()),
             read_timeout: settings.read_timeout,
-            channel: cache_channel_name(
-                settings
-                    .redis
-                    .as_ref()
-                    .map_or(0, |address| address.db.into()),
-            ),
+            channel,
         }
     }
 
@@ -76,9 +87,14 @@ impl RedisLevel {
         *self.connection.write() = connection;
     }
 
-    /// Switches to `generation` if it is newer than the current one, and returns whether it was.
-    pub(super) fn adopt_generation_if_newer(&self, generation: u64) -> bool {
-        self.generation.fetch_max(generation, Ordering::SeqCst) < generation
+    /// The largest generation that this instance knows.
+    pub(super) fn generation(&self) -> u64 {
+        self.generation.load(Ordering::SeqCst)
+    }
+
+    /// Switches to `generation`, unless this instance knows a newer one.
+    pub(super) fn adopt_generation(&self, generation: u64) {
+        self.generation.fetch_max(generation, Ordering::SeqCst);
     }
 
     /// Reads the current generation and these records from Redis. Returns `None` if Redis has
@@ -86,7 +102,7 @@ impl RedisLevel {
     /// next heartbeat succeeds.
     pub(super) async fn read(&self, keys: &[StockKey]) -> Option<(u64, Vec<Option<StockRecord>>)> {
         let mut connection = self.connection.read().clone()?;
-        let generation = self.generation.load(Ordering::SeqCst);
+        let generation = self.generation();
         let mut pipeline = redis::pipe();
         for &key in keys {
             pipeline
@@ -114,40 +130,78 @@ impl RedisLevel {
         Some((stored, keys.iter().zip(records).map(record).collect()))
     }
 
-    /// Writes records, or removes those whose version is unknown. Returns how many were skipped
-    /// because Redis has a newer version. Returns `None` without writing anything if Redis has
-    /// another generation or owner.
-    pub(super) async fn write_if_same_generation(
+    /// Writes records, except those of which Redis has a newer version. Returns false without
+    /// writing anything if Redis has another generation or owner.
+    pub(super) async fn write(
         &self,
         connection: &mut MultiplexedConnection,
-        writes: &[PendingWrite],
-    ) -> RedisResult<Option<u64>> {
-        let generation = self.generation.load(Ordering::SeqCst);
+        generation: u64,
+        writes: &[RecordWrite],
+    ) -> RedisResult<bool> {
         let now = Instant::now();
         let mut call = PUT_SCRIPT.key(&[GENERATION_KEY, CACHE_OWNER_KEY]);
         call.arg(generation)
             .arg(self.ownership.token())
             .arg(&self.channel);
-        for &PendingWrite {
-            key,
-            record,
-            expires,
-        } in writes
-        {
-            let hint = record.map_or(CacheMessage::OutcomeUnknown(key), |record| {
-                CacheMessage::Changed(key, record.version)
-            });
+        for RecordWrite { record, expires } in writes {
             let ttl = expires.saturating_duration_since(now).as_millis();
-            call.key(record_key(generation, key));
-            call.arg(hint.to_string())
-                .arg(u64::try_from(ttl).unwrap_or(u64::MAX));
-            match record {
-                Some(record) => call.arg(&record::fields(&record).map(|(_, value)| value)),
-                None => call.arg(&[""; RECORD_FIELDS.len()]),
-            };
+            call.key(record_key(generation, record.key));
+            call.arg(CacheMessage::Changed(record.key, record.version).to_string())
+                .arg(u64::try_from(ttl).unwrap_or(u64::MAX))
+                .arg(&record::fields(record).map(|(_, value)| value));
         }
         let older: i64 = call.invoke_async(connection).await?;
-        Ok(u64::try_from(older).ok())
+        let Ok(older) = u64::try_from(older) else {
+            return Ok(false);
+        };
+        let written = (writes.len() as u64).saturating_sub(older);
+        counter!("stock_cache_writes_total", "outcome" => "written").increment(written);
+        counter!("stock_cache_writes_total", "outcome" => "older").increment(older);
+        Ok(true)
+    }
+
+    pub(super) async fn read_mark(
+        &self,
+        connection: &mut MultiplexedConnection,
+    ) -> RedisResult<Mark> {
+        let (text, generation): (Option<String>, Option<u64>) =
+            connection.mget(&[MARK_KEY, GENERATION_KEY]).await?;
+        Ok(Mark {
+            text: text.unwrap_or_default(),
+            // If Redis has forgotten the generation, the next heartbeat brings it back.
+            generation: generation.unwrap_or_default().max(self.generation()),
+        })
+    }
+
+    /// Moves the mark, unless Redis has another mark, generation or owner by now.
+    pub(super) async fn move_mark(
+        &self,
+        connection: &mut MultiplexedConnection,
+        from: &Mark,
+        to: &ChangeCursor,
+    ) -> RedisResult<()> {
+        self.mark_call(from, to).invoke_async(connection).await
+    }
+
+    /// Like [`move_mark`](Self::move_mark), and starts a new generation in the same step. Returns
+    /// the generation that Redis has afterwards.
+    pub(super) async fn restart_at_mark(
+        &self,
+        connection: &mut MultiplexedConnection,
+        from: &Mark,
+        to: &ChangeCursor,
+    ) -> RedisResult<u64> {
+        let mut call = self.mark_call(from, to);
+        call.arg(&self.channel)
+            .arg(CacheMessage::Cleared.to_string());
+        call.invoke_async(connection).await
+    }
+
+    fn mark_call(&self, from: &Mark, to: &ChangeCursor) -> ScriptInvocation<'static> {
+        let mut call = MARK_SCRIPT.key(&[GENERATION_KEY, CACHE_OWNER_KEY, MARK_KEY]);
+        call.arg(from.generation).arg(self.ownership.token());
+        call.arg(&from.text).arg(to.to_string());
+        call
     }
 
     /// Starts a new generation, and notifies all instances. The records of older generations are
@@ -175,7 +229,7 @@ impl RedisLevel {
         }
         HEARTBEAT_SCRIPT
             .key(GENERATION_KEY)
-            .arg(self.generation.load(Ordering::SeqCst))
+            .arg(self.generation())
             .invoke_async(connection)
             .await
     }
@@ -199,8 +253,6 @@ pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
     .commands;
     let mut pipeline = redis::pipe();
     pipeline.atomic().cmd("INCR").arg(GENERATION_KEY);
-    // The token 0 tells the first owner that the cache needs no further clearing.
-    pipeline.set_nx(CACHE_OWNER_KEY, 0).ignore();
     pipeline
         .publish(
             cache_channel_name(address.db.into()),

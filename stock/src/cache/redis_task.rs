@@ -1,23 +1,30 @@
 //! The cache's background task, which connects to Redis, receives messages from other instances,
-//! and writes committed records.
+//! writes committed records, and follows the log.
 //!
 //! Messages and commands share one connection. So if Redis responds to a heartbeat, the messages of
 //! other instances arrive too. The heartbeat writes a key, because a Redis that rejects writes does
 //! not pass changes on either.
 
-use std::io;
+use std::collections::HashSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
+use std::{io, mem};
 
-use metrics::counter;
 use redis::aio::MultiplexedConnection;
 use redis::{ConnectionInfo, IntoConnectionInfo as _, RedisResult};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 
 use super::Settings;
+use super::following::{LogFollower, StepError};
+use super::pending::PendingWrite;
+use super::redis::{MAX_WRITES_PER_CALL, RecordWrite};
 use super::shared::Shared;
+use crate::error_chain::chain;
 use crate::redis::connection::{Connection, ReconnectBackoff};
 use crate::redis_address::RedisAddress;
+use crate::store::StoreError;
 
 /// The timeout for connecting and for background commands. Reads have their own timeout.
 const BACKGROUND_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -25,8 +32,8 @@ const BACKGROUND_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// A session that lasts this long resets the count of connection failures.
 const STABLE_SESSION_THRESHOLD: Duration = Duration::from_secs(10);
 
-/// How many records are written in one call.
-const MAX_WRITES_PER_CALL: usize = 256;
+/// The pause between two steps along the log.
+const STEP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Keeps the cache connected to Redis, reconnecting after each failure.
 ///
@@ -47,11 +54,11 @@ pub(super) async fn run(
         if started.elapsed() > STABLE_SESSION_THRESHOLD {
             failures = ReconnectBackoff::default();
         }
-        tokio::time::sleep(failures.record_failure(&info, &error)).await;
+        sleep(failures.record_failure(&info, &error)).await;
     }
 }
 
-/// Connects, then sends heartbeats and queued writes until an error occurs.
+/// Connects, then sends heartbeats and queued writes and follows the log, until an error occurs.
 async fn run_session(
     shared: &Arc<Shared>,
     info: &ConnectionInfo,
@@ -75,25 +82,61 @@ async fn run_session(
         return Err(shared.redis.ownership.refusal());
     }
     connection.commands.subscribe(&shared.redis.channel).await?;
+    shared.clear_if_new_generation(shared.redis.heartbeat(&mut connection.commands).await?);
+    let follower = LogFollower::new(shared, connection.commands.clone());
+    let (is_following, following) = watch::channel(false);
     tokio::select! {
+        end = follow_log_forever(follower, is_following) => end,
         () = connection.end.cancelled() => Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
-        end = send_heartbeats(shared, settings.heartbeat, connection.commands.clone()) => end,
+        end = send_heartbeats(shared, settings.heartbeat, following, connection.commands.clone()) => end,
         end = send_pending_writes_forever(shared, connection.commands.clone()) => end,
     }
 }
 
 /// Repeatedly checks whether Redis can be used. Messages of other instances arrive on the same
-/// connection, so they arrive as long as the checks succeed.
+/// connection, so they arrive as long as the checks succeed. Reads use Redis only while the cache
+/// is also following the log.
 async fn send_heartbeats(
     shared: &Shared,
     interval: Duration,
+    mut following: watch::Receiver<bool>,
     mut connection: MultiplexedConnection,
 ) -> RedisResult<!> {
     loop {
+        let is_following = *following.borrow_and_update();
         shared.clear_if_new_generation(shared.redis.heartbeat(&mut connection).await?);
-        clear_caches_if_needed(&shared.data_losses, shared, &mut connection).await?;
-        shared.set_read_connection(Some(connection.clone()));
-        tokio::time::sleep(interval).await;
+        clear_caches_after_data_loss(shared, &mut connection).await?;
+        shared.set_read_connection(is_following.then(|| connection.clone()));
+        let _ = timeout(interval, following.changed()).await;
+    }
+}
+
+/// Takes steps along the log, and says whether they succeed. A database that is down or busy
+/// changes nothing, so that pages can still be read from the cache.
+async fn follow_log_forever(
+    mut follower: LogFollower<'_>,
+    is_following: watch::Sender<bool>,
+) -> RedisResult<!> {
+    let report = |now| is_following.send_if_modified(|before| mem::replace(before, now) != now);
+    let mut causes = HashSet::new();
+    loop {
+        match follower.step().await {
+            Ok(()) => {
+                report(true);
+            }
+            Err(StepError::Redis(error)) => return Err(error),
+            Err(StepError::Database(StoreError::Unavailable(_) | StoreError::Conflict(_))) => {}
+            Err(StepError::Database(error)) => {
+                if causes.insert(error.to_string()) {
+                    tracing::warn!(
+                        error = %chain(&error),
+                        "the shared cache is not used while it cannot follow the log"
+                    );
+                }
+                report(false);
+            }
+        }
+        sleep(STEP_INTERVAL).await;
     }
 }
 
@@ -102,42 +145,47 @@ async fn send_pending_writes_forever(
     shared: &Shared,
     mut connection: MultiplexedConnection,
 ) -> RedisResult<!> {
-    let outcomes =
-        |outcome: &'static str| counter!("stock_cache_writes_total", "outcome" => outcome);
-    let (written, older) = (outcomes("written"), outcomes("older"));
     loop {
-        let writes = shared
+        let batch = shared
             .pending
             .wait_and_peek_batch(MAX_WRITES_PER_CALL)
             .await;
-        let Some(rejected) = shared
+        // NOTE: read the generation before the stamps, which a new generation outdates first.
+        let generation = shared.redis.generation();
+        let writes = Vec::from_iter(batch.iter().map(|pending| checked_write(shared, pending)));
+        if shared
             .redis
-            .write_if_same_generation(&mut connection, &writes)
+            .write(&mut connection, generation, &writes)
             .await?
-        else {
+        {
+            shared.pending.remove_done(&batch);
+        } else {
             shared.clear_if_new_generation(shared.redis.heartbeat(&mut connection).await?);
-            continue;
-        };
-        older.increment(rejected);
-        written.increment((writes.len() as u64).saturating_sub(rejected));
-        // If the write queue has overflowed, some changes never reached Redis. This instance does
-        // not know which records they affected, so clear the caches of all instances.
-        clear_caches_if_needed(&shared.dropped_writes, shared, &mut connection).await?;
-        shared.pending.remove_done(&writes);
+        }
     }
 }
 
-/// Clears the caches of all instances if the counter `events` is above zero, and subtracts the
-/// handled events.
-async fn clear_caches_if_needed(
-    events: &AtomicU64,
+/// Lets a write expire if its record was read before a clear or an outage. The mark may have passed
+/// a newer version since, of which Redis keeps no trace.
+fn checked_write(
+    shared: &Shared,
+    &PendingWrite { mut write, stamp }: &PendingWrite,
+) -> RecordWrite {
+    if !shared.local.is_current(stamp) {
+        write.expires = Instant::now();
+    }
+    write
+}
+
+/// Clears the caches of all instances if the database may have lost changes since the last call.
+async fn clear_caches_after_data_loss(
     shared: &Shared,
     connection: &mut MultiplexedConnection,
 ) -> RedisResult<()> {
-    let count = events.load(Ordering::SeqCst);
+    let count = shared.data_losses.load(Ordering::SeqCst);
     if count > 0 {
         shared.clear_if_new_generation(shared.redis.start_next_generation(connection).await?);
-        events.fetch_sub(count, Ordering::SeqCst);
+        shared.data_losses.fetch_sub(count, Ordering::SeqCst);
     }
     Ok(())
 }

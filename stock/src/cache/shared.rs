@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use metrics::{Counter, counter, gauge};
 use redis::aio::MultiplexedConnection;
 use tokio::sync::watch;
 
 use super::Settings;
-use super::local::LocalLevel;
-use super::pending::PendingWrites;
-use super::redis::RedisLevel;
+use super::local::{LocalLevel, ReadStamp};
+use super::pending::{PendingWrite, PendingWrites};
+use super::redis::{RecordWrite, RedisLevel};
 use super::single_flight::SingleFlight;
-use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::redis::record::CacheMessage;
 use crate::repository::Level;
@@ -20,14 +20,14 @@ use crate::store::Store;
 
 /// What the cache and its Redis task share.
 pub(super) struct Shared {
+    pub(super) store: Arc<Store>,
+    /// How long a record is kept.
+    pub(super) ttl: Duration,
     pub(super) local: LocalLevel,
     pub(super) redis: RedisLevel,
     /// False if no Redis is configured.
     pub(super) has_redis: bool,
     pub(super) pending: PendingWrites,
-    /// How many writes were dropped from the full queue since the other instances were last told
-    /// to clear their caches.
-    pub(super) dropped_writes: AtomicU64,
     /// How many times the database may have lost changes since the other instances were last told
     /// to clear their caches.
     pub(super) data_losses: AtomicU64,
@@ -41,10 +41,11 @@ impl Shared {
     pub(super) fn new(settings: &Settings, store: Arc<Store>) -> Self {
         Self {
             local: LocalLevel::new(settings),
-            redis: RedisLevel::new(settings, store),
+            redis: RedisLevel::new(settings, store.clone()),
+            store,
+            ttl: settings.ttl,
             has_redis: settings.redis.is_some(),
-            pending: PendingWrites::new(settings.ttl),
-            dropped_writes: AtomicU64::new(0),
+            pending: PendingWrites::default(),
             data_losses: AtomicU64::new(0),
             single_flight: SingleFlight::default(),
             reads: Level::ALL
@@ -53,12 +54,15 @@ impl Shared {
         }
     }
 
-    /// Queues a write of the record to Redis, or its removal for `None`. If the queue is full, the
-    /// write is dropped, and the Redis task later clears the caches of all instances.
-    pub(super) fn queue_write(&self, key: StockKey, record: Option<StockRecord>) {
-        if self.has_redis && !self.pending.try_add(key, record) {
+    /// Queues a write of the record to Redis. `stamp` is from before it was read or changed.
+    pub(super) fn queue_write(&self, record: StockRecord, stamp: ReadStamp) {
+        if !self.has_redis {
+            return;
+        }
+        let expires = Instant::now() + self.ttl;
+        let write = RecordWrite { record, expires };
+        if !self.pending.try_add(PendingWrite { write, stamp }) {
             counter!("stock_cache_writes_total", "outcome" => "dropped").increment(1);
-            self.dropped_writes.fetch_add(1, Ordering::SeqCst);
         }
     }
 
@@ -77,6 +81,11 @@ impl Shared {
         gauge!("stock_cache_connected").set(f64::from(u8::from(is_connected)));
     }
 
+    /// Whether the cache is subscribed to updates from other instances.
+    pub(super) fn is_connected(&self) -> bool {
+        *self.is_connected.borrow()
+    }
+
     /// Waits until the cache is subscribed to updates from other instances.
     pub(super) async fn wait_until_connected(&self) {
         let _ = self
@@ -91,38 +100,34 @@ impl Shared {
         counter!("stock_cache_invalidations_total").increment(1);
         match CacheMessage::parse(message) {
             Some(CacheMessage::Changed(key, version)) => self.local.raise_min_version(key, version),
-            Some(CacheMessage::OutcomeUnknown(key)) => self.local.drop_record_keep_min_version(key),
             // Another instance has cleared the cache in Redis, so clear this in-process cache too.
             // Clearing also changes the generation number in Redis, which the next heartbeat
             // fetches.
             Some(CacheMessage::Cleared) => self.clear(),
-            None => tracing::debug!(
-                message,
-                "ignoring an unknown cache message from an instance of another version"
-            ),
+            None => tracing::debug!(message, "ignoring a message that names no change"),
         }
     }
 
     /// Drops all records if Redis has a new generation.
     pub(super) fn clear_if_new_generation(&self, generation: u64) {
-        if self.redis.adopt_generation_if_newer(generation) {
+        if generation > self.redis.generation() {
+            // NOTE: clear first, so that no queued record is still current in the new generation.
             self.clear();
+            self.redis.adopt_generation(generation);
         }
     }
 
-    /// Drops all records now, and has all instances drop theirs with the next heartbeat.
+    /// Drops all records and versions now, and has all instances drop theirs with the next
+    /// heartbeat.
     pub(super) fn clear_everywhere(&self) {
         self.clear();
+        self.local.forget_versions();
         self.data_losses.fetch_add(1, Ordering::SeqCst);
     }
 
     fn clear(&self) {
         tracing::info!("the cache was cleared");
         self.local.clear();
-        // Mark the records that are queued for writing to Redis as expired, because they may
-        // predate a restore of the database. The background task still sends them, so that other
-        // instances learn that they have changed.
-        self.pending.expire_all();
     }
 }
 

@@ -22,10 +22,10 @@ use crate::store::{self, DatabaseUrl, Store};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
-    /// Clears every instance's cache. Add --restored after restoring MySQL or MariaDB.
+    /// Clears every instance's cache, for example after an edit in SQL.
     #[command(mut_args = show_only_settings(&["database-url", "database-password", "no-migrate", "redis"]))]
     Clear(Clear),
-    /// Loads records into the shared Redis.
+    /// Loads records into the shared Redis of the running instances.
     ///
     /// If STOCK_CACHE_WARM is set, each instance does this at startup, and fills its own cache too.
     #[command(mut_args = show_only_settings(&["database-url", "database-password", "redis", "cache-warm"]))]
@@ -34,8 +34,7 @@ pub(crate) enum Cache {
 
 #[derive(Debug, Args)]
 pub(crate) struct Clear {
-    /// Also invalidate all change feed cursors, as required after a restore. Works without
-    /// REDIS_HOST.
+    /// Also invalidate all change feed cursors. Works without REDIS_HOST.
     #[arg(long)]
     restored: bool,
     #[command(flatten)]
@@ -112,7 +111,7 @@ impl Cache {
     }
 }
 
-pub(super) async fn clear_shared_cache(address: &RedisAddress) -> anyhow::Result<()> {
+async fn clear_shared_cache(address: &RedisAddress) -> anyhow::Result<()> {
     let cleared = cache::clear(address).await;
     let (generation, removed) = cleared.with_context(|| address.to_string())?;
     print_line(format_args!(

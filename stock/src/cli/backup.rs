@@ -6,7 +6,6 @@ use anyhow::Context as _;
 use clap::Args;
 use indicatif::DecimalBytes;
 
-use super::admin::clear_shared_cache;
 use super::on_heap;
 use super::output::{print_line, spinner};
 use super::signals::{Signals, unless_interrupted};
@@ -31,7 +30,7 @@ pub(crate) struct Backup {
 /// Replaces a SQLite database with a backup. Stop all instances first.
 ///
 /// Checks the backup before changing anything, and keeps the replaced database next to the restored
-/// one. Invalidates all change feed cursors and the shared cache.
+/// one. Invalidates all change feed cursors.
 #[derive(Debug, Args)]
 pub(crate) struct Restore {
     /// A file created by `stock backup`.
@@ -81,10 +80,7 @@ impl Restore {
             ))?;
         }
         print_line("consumers of the change feed will get 410, and must start over")?;
-        if let Some(address) = self.settings.redis()? {
-            if let Err(error) = clear_shared_cache(&address).await {
-                tracing::warn!("{error:#}; the first instance to reach it will clear the cache");
-            }
+        if self.settings.redis()?.is_some() {
             print_line(
                 "if you use resident, Redis still has newer records: write its waiting orders with \
                  `stock reconcile`, and only then empty the Redis database (see docs/backup.md)",
@@ -109,14 +105,13 @@ fn show_progress() -> impl Fn(BackupStep) {
     }
 }
 
-/// Invalidates the feed's cursors, and the records in any shared cache. The backup may come from an
-/// older version, so it is migrated first.
+/// Invalidates the feed's cursors, and with them the mark of any shared cache. The backup may come
+/// from an older version, so it is migrated first.
 async fn mark_as_restored(copy: &Path) -> anyhow::Result<()> {
     let store = store::open(&DatabaseUrl::Sqlite(SqliteUrl::new(copy))).await?;
     let marked = async {
         store.migrate().await?;
-        store.invalidate_cursors().await?;
-        store.replace_redis_token().await.map(drop)
+        store.invalidate_cursors().await
     };
     let marked = marked.await;
     store.close().await;

@@ -67,22 +67,6 @@ async fn open_and_wait_for_write_back(config: &Config) -> anyhow::Result<Invento
     Ok(inventory)
 }
 
-/// Fails if the instances share a cache that would not hear of this command's changes.
-pub(super) async fn check_shared_cache_is_known(
-    inventory: &Inventory,
-    settings: &Settings,
-) -> anyhow::Result<()> {
-    let store = inventory.instance().store();
-    if settings.redis_host.is_none() && store.was_shared_cache_used().await? {
-        anyhow::bail!(
-            "other instances use a shared cache, and would show outdated stock for ten minutes; \
-             set REDIS_HOST and the other Redis settings as they do. If that cache is gone for \
-             good, restart all instances without REDIS_HOST, and wait ten minutes"
-        );
-    }
-    Ok(())
-}
-
 /// Waits until the shared Redis has notified the instances of all changes so far. Returns `false`
 /// if Redis does not respond.
 pub(super) async fn flush_cache_updates(inventory: &Inventory) -> bool {
@@ -92,7 +76,7 @@ pub(super) async fn flush_cache_updates(inventory: &Inventory) -> bool {
     }
 }
 
-/// Without a shared Redis, instances are not notified of changes, so this waits until their cached
+/// Instances without a shared Redis are not notified of changes, so this waits until their cached
 /// records have expired.
 pub(super) async fn wait_for_expiry_of_unshared_caches(settings: &Settings) {
     if settings.redis_host.is_none() {

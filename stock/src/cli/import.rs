@@ -119,7 +119,6 @@ impl Import {
         inventory: &Inventory,
         file: &StockFile,
     ) -> anyhow::Result<ExitCode> {
-        command_inventory::check_shared_cache_is_known(inventory, &self.settings).await?;
         let mut signals = Signals::listen()?;
         let mut screen = Screen::new(file, &self.shown_database(inventory)?)?;
         screen.is_partial = self.from_line > 1;
@@ -193,12 +192,10 @@ impl Import {
             })?;
             last_applied = report.last_line;
             screen.record_batch(&report);
-            // Wait until the caches have been told of this batch. Otherwise a fast import would
-            // overflow the queue of messages to Redis.
-            if is_cache_reachable && !command_inventory::flush_cache_updates(inventory).await {
-                is_cache_reachable = false;
-                screen.warn(STALE_CACHES_WARNING);
-            }
+            // Wait until the caches have been told of this batch, so that pages show it when the
+            // import ends. If Redis does not respond, they learn of it from the log.
+            is_cache_reachable =
+                is_cache_reachable && command_inventory::flush_cache_updates(inventory).await;
         }
     }
 
@@ -213,9 +210,6 @@ impl Import {
         }
     }
 }
-
-const STALE_CACHES_WARNING: &str = "the shared cache does not respond, so instances may show \
-    stale stock levels for a few minutes; run `stock cache clear` after the import";
 
 fn parse_encoding(name: &str) -> Result<&'static Encoding, &'static str> {
     Encoding::for_label_no_replacement(name.as_bytes()).ok_or(

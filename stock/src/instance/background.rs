@@ -9,7 +9,7 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::config::Config;
-use super::requirements::{prepare_database, record_shared_cache_in_database};
+use super::requirements::prepare_database;
 use crate::cache::Cached;
 use crate::error_chain::chain;
 use crate::expiry::HoldExpiry;
@@ -54,9 +54,8 @@ impl BackgroundJobs {
             tokio::join!(
                 expiry.run(),
                 prune_periodically(store.clone(), self.config.retention),
-                advance_feed_head(&store),
+                advance_feed_head(&store, self.cache.as_ref()),
                 self.clear_cache_on_data_loss(setbacks),
-                self.renew_shared_cache_note(&store),
             );
         })
     }
@@ -78,21 +77,17 @@ impl BackgroundJobs {
             cache.clear_on_all_instances();
         }
     }
-
-    async fn renew_shared_cache_note(&self, store: &Store) {
-        while self.config.redis.is_some() {
-            sleep(Store::SHARED_CACHE_NOTE_TTL / 3).await;
-            record_shared_cache_in_database(store).await;
-        }
-    }
 }
 
 /// Keeps the stored head of the change feed up to date. This saves the first consumer from reading
 /// a long stretch of the log, and detects lost changes even when the feed has no consumers.
-async fn advance_feed_head(store: &Store) {
+async fn advance_feed_head(store: &Store, cache: Option<&Cached>) {
     let mut head = FeedHead::default();
     while store.log_can_have_gaps() {
         sleep(FEED_HEAD_ADVANCE_INTERVAL).await;
+        if cache.is_some_and(Cached::follows_log) {
+            continue;
+        }
         match store.read_and_advance_feed_head(&head).await {
             Ok(newer) => head = newer,
             Err(error) => {

@@ -29,11 +29,6 @@ pub(super) async fn prepare_database(config: &Config, store: &Store) -> anyhow::
         return Ok(());
     }
     warn_if_not_durable(store, database).await;
-    if config.has_background_jobs && config.redis.is_some() {
-        record_shared_cache_in_database(store).await;
-    } else if config.has_background_jobs {
-        warn_if_only_others_share_cache(store, database).await;
-    }
     match (config.repository, &config.locks) {
         // Do not compare this instance's lock nodes with the list in the database. `row-lock` uses
         // no lock nodes. If the caller has supplied its own lock manager, the addresses of its
@@ -42,27 +37,6 @@ pub(super) async fn prepare_database(config: &Config, store: &Store) -> anyhow::
         (_, LockSource::None) => warn_if_only_others_use_lock_nodes(store, database).await,
         #[cfg(feature = "service")]
         _ => check_lock_nodes_match(&config.node_urls(), store, database).await,
-    }
-}
-
-/// Records in the database that a shared cache is in use, so that programs without one can warn
-/// about it.
-pub(super) async fn record_shared_cache_in_database(store: &Store) {
-    if let Err(error) = store.note_shared_cache_in_use().await {
-        tracing::debug!(error = %chain(&error), "cannot record in the database that a shared cache is in use");
-    }
-}
-
-/// Logs a warning if other instances use a shared cache, because that cache will miss this
-/// instance's changes.
-async fn warn_if_only_others_share_cache(store: &Store, database: &DatabaseUrl) {
-    if matches!(store.was_shared_cache_used().await, Ok(true)) {
-        tracing::warn!(
-            %database,
-            "other instances use a shared cache, but this program does not, so they may show \
-             outdated stock for ten minutes after it makes a change; set REDIS_HOST to their \
-             Redis, or run `stock cache clear` afterwards"
-        );
     }
 }
 

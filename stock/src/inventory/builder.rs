@@ -53,8 +53,9 @@ impl InventoryBuilder {
         self
     }
 
-    /// Shares cached records through this Redis. All processes on the database must use the same
-    /// one. By default a record is cached in this process only, for half a second.
+    /// Shares cached records through this Redis. Processes that use the same one see each other's
+    /// changes at once, and all others within three seconds. By default a record is cached in this
+    /// process only, for half a second.
     pub fn cache(mut self, redis: RedisAddress) -> Self {
         self.config.redis = Some(redis);
         self

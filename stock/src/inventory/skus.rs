@@ -2,8 +2,8 @@
 //!
 //! A SKU always names the same variant, so instances do not need to notify each other. A variant's
 //! SKU does change on a rename, which other instances see once their entry expires. Only a database
-//! restore can change bindings in any other way, so entries expire after five minutes, and `stock
-//! cache clear` drops them along with the cached records. The absence of a binding is cached only
+//! restore can change bindings in any other way, so entries expire after five minutes, and are
+//! dropped when the cache of records is cleared. The absence of a binding is cached only
 //! for the SKUs shown in responses.
 
 use std::collections::HashMap;

@@ -20,6 +20,10 @@ pub(crate) const CACHE_OWNER_KEY: &str = "product_stock:owner";
 /// expires.
 pub(crate) const GENERATION_KEY: &str = "product_stock:generation";
 
+/// The key that holds the mark: the cursor of the change feed up to which the cache has every
+/// change. It never expires.
+pub(crate) const MARK_KEY: &str = "product_stock:mark";
+
 /// The stream of resident orders that the database does not have yet.
 pub(crate) const ORDERS_STREAM_KEY: &str = "product_stock:resident:orders";
 

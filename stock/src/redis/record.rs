@@ -65,8 +65,6 @@ pub(crate) fn cache_channel_name(db: i64) -> String {
 pub(crate) enum CacheMessage {
     /// A record has this version now.
     Changed(StockKey, u64),
-    /// A change of the record has an unknown outcome.
-    OutcomeUnknown(StockKey),
     /// The cache was cleared, which started a new generation.
     Cleared,
 }
@@ -80,10 +78,7 @@ impl CacheMessage {
         let (place, version) = text.rsplit_once(':')?;
         let (variant, warehouse) = place.split_once(':')?;
         let key = StockKey::new(variant.parse().ok()?, warehouse.parse().ok()?).ok()?;
-        match version {
-            "-" => Some(Self::OutcomeUnknown(key)),
-            version => Some(Self::Changed(key, version.parse().ok()?)),
-        }
+        Some(Self::Changed(key, version.parse().ok()?))
     }
 }
 
@@ -93,7 +88,6 @@ impl fmt::Display for CacheMessage {
             Self::Changed(key, version) => {
                 write!(f, "{}:{}:{version}", key.variant_id, key.warehouse_id)
             }
-            Self::OutcomeUnknown(key) => write!(f, "{}:{}:-", key.variant_id, key.warehouse_id),
             Self::Cleared => f.write_str("cleared"),
         }
     }
@@ -150,11 +144,7 @@ mod tests {
     #[test]
     fn cache_invalidation_messages_round_trip_and_malformed_ones_are_rejected() {
         let stock = StockKey::new(42, 7).unwrap();
-        for hint in [
-            CacheMessage::Changed(stock, 12),
-            CacheMessage::OutcomeUnknown(stock),
-            CacheMessage::Cleared,
-        ] {
+        for hint in [CacheMessage::Changed(stock, 12), CacheMessage::Cleared] {
             assert_eq!(CacheMessage::parse(&hint.to_string()), Some(hint));
         }
         for nonsense in ["", "1", "1:2", "a:b:c", "1:2:x"] {

@@ -27,8 +27,6 @@ const UPSERT_FACT: Sql = Sql {
     sqlite: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON CONFLICT DO UPDATE SET number = ?",
 };
 
-const SHARED_CACHE_LAST_USED_FACT: &str = "shared_cache";
-
 /// The start of the name for an imported list's digest. The digest of its records follows.
 #[cfg(feature = "service")]
 const LAST_LIST_FACT: &str = "list:";
@@ -58,9 +56,6 @@ const RAISE_FACT: Sql = Sql {
 };
 
 impl Store {
-    /// How long the database remembers that an instance has a shared cache.
-    pub(crate) const SHARED_CACHE_NOTE_TTL: Duration = Duration::from_secs(600);
-
     pub(super) async fn fact(&self, name: &str) -> Result<Option<u64>, StoreError> {
         Ok(self
             .query_rows(select_fact(name), parse_number)
@@ -72,23 +67,6 @@ impl Store {
         self.execute_in_transaction(upsert_fact(name, number))
             .await
             .map(drop)
-    }
-
-    /// Records that this instance uses a shared cache, along with the current time.
-    pub(crate) async fn note_shared_cache_in_use(&self) -> Result<(), StoreError> {
-        let now = since_epoch(self.database_time().await?).as_secs();
-        self.set_fact(SHARED_CACHE_LAST_USED_FACT, now).await
-    }
-
-    /// Whether any instance has recorded that it uses a shared cache, within
-    /// [`Self::SHARED_CACHE_NOTE_TTL`].
-    pub(crate) async fn was_shared_cache_used(&self) -> Result<bool, StoreError> {
-        let Some(noted) = self.fact(SHARED_CACHE_LAST_USED_FACT).await? else {
-            return Ok(false);
-        };
-        let earliest =
-            since_epoch(self.database_time().await?).saturating_sub(Self::SHARED_CACHE_NOTE_TTL);
-        Ok(noted >= earliest.as_secs())
     }
 
     /// Notes the digest of the list that was last imported into these records.

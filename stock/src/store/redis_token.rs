@@ -59,6 +59,14 @@ impl Store {
         }
     }
 
+    /// Stores the successor of a token. It is derived from that token, so that instances which hand
+    /// Redis over at the same moment agree on it.
+    pub(crate) async fn store_redis_token_after(&self, token: u64) -> Result<u64, StoreError> {
+        let next = digest(&[&token.to_string()]) + 1;
+        self.set_fact(REDIS_TOKEN_FACT, next).await?;
+        Ok(next)
+    }
+
     pub(crate) async fn replace_redis_token(&self) -> Result<u64, StoreError> {
         let token = rand::random_range(1..=MAX_INTEGER);
         self.set_fact(REDIS_TOKEN_FACT, token).await?;

@@ -4,6 +4,7 @@ mod answers;
 mod clearing;
 mod deployments;
 mod levels;
+mod mark;
 mod outages;
 mod owners;
 mod reads;

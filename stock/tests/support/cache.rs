@@ -184,14 +184,26 @@ pub(crate) async fn hash(redis: &RedisServer, key: &str) -> Vec<(String, String)
         .collect()
 }
 
-pub(crate) async fn version_in(redis: &RedisServer, key: &str) -> Option<u64> {
-    let found = hash(redis, key)
-        .await
-        .into_iter()
-        .find(|(field, _)| field == "version");
+/// The version of a record in the present generation.
+pub(crate) async fn version_in(redis: &RedisServer, key: StockKey) -> Option<u64> {
+    let fields = hash(redis, &name(redis, key).await).await;
+    let found = fields.into_iter().find(|(field, _)| field == "version");
     found.map(|(_, version)| version.parse().unwrap())
 }
 
-pub(crate) fn name(key: StockKey) -> String {
-    format!("product_stock:{}:{}", key.variant_id, key.warehouse_id)
+pub(crate) async fn generation(redis: &RedisServer) -> u64 {
+    let generation = redis.command(&["GET", "product_stock:generation"]).await;
+    generation
+        .unwrap()
+        .text()
+        .map_or(0, |text| text.parse().unwrap())
+}
+
+/// The key of a record in the present generation.
+pub(crate) async fn name(redis: &RedisServer, key: StockKey) -> String {
+    let (variant, warehouse) = (key.variant_id, key.warehouse_id);
+    match generation(redis).await {
+        0 => format!("product_stock:{variant}:{warehouse}"),
+        generation => format!("product_stock:g{generation}:{variant}:{warehouse}"),
+    }
 }

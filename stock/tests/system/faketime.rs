@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use testkit::{PATIENCE, RedisServer, SqlServer};
+use testkit::{PATIENCE, SqlServer};
 
 use crate::support::backends::Backend;
 use crate::support::files::Shop;
@@ -111,20 +111,5 @@ async fn pruning_keeps_recent_entries_whatever_the_clock_of_the_instance() {
 async fn pruning_keeps_recent_entries_whatever_the_clock_of_the_database() {
     for offset in ["+365d", "-365d"] {
         prune_with_clocks("+0d", offset).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_command_without_the_shared_cache_is_stopped_whichever_clock_is_wrong() {
-    let cache = RedisServer::start().await.unwrap();
-    let port = cache.port().to_string();
-    let settings = [("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &port)];
-    for (of_instance, of_command) in [("-365d", "+0d"), ("+0d", "+365d")] {
-        let backend = Backend::mariadb().await;
-        let instance = shop_with_clock(&backend, of_instance, &settings);
-        let _service = instance.serve().await;
-        let command = shop_with_clock(&backend, of_command, &[]);
-        let said = command.apply("sku,quantity\nMUG,1\n").await;
-        said.has_error("", "other instances use a shared cache");
     }
 }

@@ -1,4 +1,4 @@
-//! The cache with a Redis that hangs, and a cache that is warmed.
+//! How soon pages show a change, the cache with a Redis that hangs, and a cache that is warmed.
 
 use std::time::{Duration, Instant};
 
@@ -7,12 +7,30 @@ use stock::internals::domain::Rejection;
 use stock::internals::repository::RepositoryError;
 use stock::internals::repository::StockRepository;
 use stock::{Id, StockKey};
-use testkit::{RedisServer, eventually};
+use testkit::{PATIENCE, RedisServer, eventually};
 
+use crate::checks::following;
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, name, settings, version_in};
+use crate::support::cache::{Instance, settings, version_in};
+use crate::support::cached_shop::CachedShop;
 use crate::support::program::{Service, run};
 use crate::support::records::{fresh_key, make, quantity};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pages_show_the_commit_of_any_process_within_three_seconds() {
+    let shop = async || {
+        let mut shop = CachedShop::on_mariadb().await;
+        shop.patience = Duration::from_secs(3);
+        shop
+    };
+    let shops = tokio::join!(shop(), shop(), shop(), shop());
+    tokio::join!(
+        following::a_library_without_redis(&shops.0),
+        following::a_cart_that_expires_while_no_instance_runs(&shops.1),
+        following::an_import_with_other_redis_settings(&shops.2),
+        following::writers_that_end_before_they_tell_redis(&shops.3),
+    );
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hung_cache_redis_delays_reads_and_writes_only_briefly() {
@@ -24,8 +42,9 @@ async fn a_hung_cache_redis_delays_reads_and_writes_only_briefly() {
         ..settings(&redis)
     };
     let instance = Instance::new(&backend, &settings);
+    assert!(instance.cached.connected(PATIENCE).await);
     let key = make(&instance.cached, 1_000_000).await;
-    eventually(|| async { version_in(&redis, &name(key)).await == Some(0) }).await;
+    eventually(|| async { version_in(&redis, key).await == Some(0) }).await;
     redis.pause().await.unwrap();
 
     let mut slowest = Duration::ZERO;
@@ -50,7 +69,7 @@ async fn a_hung_cache_redis_delays_reads_and_writes_only_briefly() {
     assert!(version > 20, "{version} changes in three seconds");
 
     redis.resume().await.unwrap();
-    eventually(|| async { version_in(&redis, &name(key)).await == Some(version) }).await;
+    eventually(|| async { version_in(&redis, key).await == Some(version) }).await;
 }
 
 /// Records in `STOCK_CACHE_WARM` are in Redis, and in the cache of a new instance, before the first
@@ -73,6 +92,7 @@ async fn cache_warming_loads_the_listed_records_before_the_first_request() {
         ("REDIS_HOST", "127.0.0.1"),
         ("REDIS_PORT", &*port),
     ];
+    let _running = Instance::connected(&backend, &redis).await;
     let warmed = run(&["cache", "warm", "1/0", "2/0", "9/0"], &settings).await;
     assert!(warmed.status.success(), "{warmed:?}");
     let said = String::from_utf8(warmed.stdout).unwrap();
@@ -82,7 +102,7 @@ async fn cache_warming_loads_the_listed_records_before_the_first_request() {
     );
     let mut keys = redis.keys("product_stock:*:0").await;
     keys.sort_unstable();
-    assert_eq!(keys, ["product_stock:1:0", "product_stock:2:0"]);
+    assert_eq!(keys, ["product_stock:g1:1:0", "product_stock:g1:2:0"]);
 
     let mut with_list = settings.to_vec();
     with_list.push(("STOCK_CACHE_WARM", "2/0, 3/0"));

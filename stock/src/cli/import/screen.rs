@@ -75,11 +75,6 @@ impl<'a> Screen<'a> {
         self.bar.set_position(self.file.source().position());
     }
 
-    pub(super) fn warn(&self, text: impl Display) {
-        self.bar
-            .suspend(|| eprint_line(format_args!("warning: {text}")));
-    }
-
     /// Counts the rows of a batch, and collects their problems.
     pub(super) fn record_batch(&mut self, report: &BatchReport) {
         for outcome in &report.outcomes {

@@ -3,7 +3,7 @@
 use stock::internals::cache::Settings;
 use stock::internals::repository::{Engine, Level, StockRepository};
 use stock::{Change, Id, Operation, Request, StockKey};
-use testkit::{Mode, PATIENCE, Proxy, RedisServer, eventually};
+use testkit::{PATIENCE, Proxy, RedisServer, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::cache::Instance;
@@ -14,7 +14,7 @@ struct Scene {
     backend: Backend,
     redis: RedisServer,
     seller: Instance,
-    proxy: Proxy,
+    _proxy: Proxy,
     reader: Instance,
 }
 
@@ -27,7 +27,7 @@ impl Scene {
             backend,
             redis,
             seller,
-            proxy,
+            _proxy: proxy,
             reader,
         }
     }
@@ -126,32 +126,4 @@ async fn a_sold_out_record_stays_in_the_cache_while_orders_are_rejected() {
         instance.read(key).await.level == Level::Local
     };
     eventually(is_cached).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_instance_that_reconnects_to_redis_publishes_its_changes_to_other_caches() {
-    let scene = Scene::new().await;
-    let (key, _) = scene.sell_last_unit().await;
-    scene.proxy.set(Mode::Forward);
-    eventually(async || available(&scene.reader, key).await == 0).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_instance_that_reconnects_with_too_many_unsent_records_clears_all_caches() {
-    let scene = Scene::new().await;
-    let many = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000) \
-        INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock) \
-        SELECT 1, i, 1, 1, 1 FROM n";
-    scene.backend.run_sql(many).await;
-    let keys: Vec<_> = (1..=100_000)
-        .map(|variant| StockKey::new(variant, 1).unwrap())
-        .collect();
-    assert_eq!(
-        scene.seller.cached.warm(&keys).await.unwrap().database,
-        keys.len()
-    );
-
-    let (key, _) = scene.sell_last_unit().await;
-    scene.proxy.set(Mode::Forward);
-    eventually(async || available(&scene.reader, key).await == 0).await;
 }

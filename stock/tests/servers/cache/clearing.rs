@@ -1,10 +1,12 @@
 //! The cache is cleared, for example after a restore of the database.
 
-use stock::internals::cache::{self, Settings};
-use testkit::{Mode, PATIENCE, RedisServer, eventually};
+use stock::Inventory;
+use stock::internals::cache;
+use stock::internals::instance::instance_of;
+use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, settings, version_in};
+use crate::support::cache::{Instance, generation, settings, version_in};
 use crate::support::records::make;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -42,9 +44,13 @@ async fn clearing_the_cache_after_a_database_restore_drops_the_newer_versions() 
         "no message has come"
     );
 
+    let before = generation(&redis).await;
     let place = settings(&redis).redis.unwrap();
-    let (generation, removed) = cache::clear(&place).await.unwrap();
-    assert!(generation == 1 && removed >= 1, "{generation}, {removed}");
+    let (cleared, removed) = cache::clear(&place).await.unwrap();
+    assert!(
+        cleared == before + 1 && removed >= 1,
+        "{cleared}, {removed}"
+    );
     for instance in [&first, &second] {
         eventually(|| async { instance.read(key).await.record.version == 0 }).await;
     }
@@ -53,26 +59,29 @@ async fn clearing_the_cache_after_a_database_restore_drops_the_newer_versions() 
     for instance in [&first, &second] {
         eventually(|| async { instance.read(key).await.record.version == 1 }).await;
     }
-    let name = format!("product_stock:g1:{}:0", key.variant_id);
-    eventually(|| async { version_in(&redis, &name).await == Some(1) }).await;
+    eventually(|| async { version_in(&redis, key).await == Some(1) }).await;
     assert_eq!(
-        redis.keys("product_stock:[0-9]*:0").await,
+        redis.keys(&format!("product_stock:g{before}:*")).await,
         Vec::<String>::new()
     );
 }
 
-/// The instance learns of the new generation only after its commit.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_just_after_the_cache_is_cleared_reaches_other_instances() {
+async fn a_new_process_clears_the_cache_only_if_no_other_one_is_using_it() {
     let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
-    cache::clear(&settings(&redis).redis.unwrap())
-        .await
-        .unwrap();
-    let reader = Instance::connected(&backend, &redis).await;
-    let key = make(&reader.cached, 10).await;
-    assert!(reader.cached.flush(PATIENCE).await);
-    let (writer, proxy) = Instance::cut_off(&backend, &redis, Settings::default().ttl).await;
-    writer.lock(key).await;
-    proxy.set(Mode::Forward);
-    eventually(|| async { reader.read(key).await.record.version == 1 }).await;
+    let builder = Inventory::builder(&backend.url).cache(settings(&redis).redis.unwrap());
+    let job = builder.open().await.unwrap();
+    assert!(instance_of(&job).cache().unwrap().connected(PATIENCE).await);
+    let first = generation(&redis).await;
+    drop(Instance::connected(&backend, &redis).await);
+    assert_eq!(generation(&redis).await, first);
+
+    job.close().await;
+    let has_listeners = async || {
+        let channels = redis.command(&["PUBSUB", "CHANNELS"]).await.unwrap();
+        !matches!(channels, Reply::List(channels) if channels.is_empty())
+    };
+    eventually(async || !has_listeners().await).await;
+    let _next = Instance::connected(&backend, &redis).await;
+    assert!(generation(&redis).await > first);
 }

@@ -193,6 +193,7 @@ async fn the_levels_of_a_resident_record_include_orders_still_queued_in_redis() 
 async fn the_cache_warm_command_accepts_skus_and_ids() {
     let records = [("TEE/M", 0), ("TEE/M", 3), ("007", 0), ("5/0", 0)];
     let site = Site::new(Backend::sqlite().await, &records).await;
+    let _running = site.serve(&[]).await;
     let list = [("STOCK_CACHE_WARM", "007, TEE/M")];
     let args = ["cache", "warm", "TEE/M", "5/0", "unknown"];
     let said = site.run(&args, &list).await;

@@ -16,14 +16,14 @@ async fn an_instance_reads_its_own_writes_after_redis_returns_with_older_data() 
     let instance = Instance::connected(&backend, &redis).await;
     let key = make(&instance.cached, 10).await;
     instance.read(key).await;
-    eventually(|| async { version_in(&redis, &name(key)).await == Some(0) }).await;
-    let old = hash(&redis, &name(key)).await;
+    eventually(|| async { version_in(&redis, key).await == Some(0) }).await;
+    let old = hash(&redis, &name(&redis, key).await).await;
     instance.lock(key).await;
-    eventually(|| async { version_in(&redis, &name(key)).await == Some(1) }).await;
+    eventually(|| async { version_in(&redis, key).await == Some(1) }).await;
 
     // Redis comes back with slightly older data, as after a failover to a replica.
     redis.restart(Restart::Empty).await.unwrap();
-    let mut command = vec!["HSET".to_owned(), name(key)];
+    let mut command = vec!["HSET".to_owned(), name(&redis, key).await];
     command.extend(old.into_iter().flat_map(|(field, value)| [field, value]));
     let command: Vec<_> = command.iter().map(String::as_str).collect();
     redis.command(&command).await.unwrap();
@@ -49,9 +49,7 @@ async fn the_cache_uses_redis_again_after_redis_is_killed_and_restarted() {
 
     redis.restart(Restart::Empty).await.unwrap();
     tokio::join!(first.until_subscribed(), second.until_subscribed());
-    // Records that were committed meanwhile are written to Redis.
-    eventually(|| async { version_in(&redis, &name(key)).await == Some(1) }).await;
-    first.read(key).await;
+    assert_eq!(first.read(key).await.record.version, 1);
     second.lock(key).await;
     let reads = first.repository.reads();
     eventually(|| async { first.read(key).await.record.version == 2 }).await;
@@ -72,9 +70,10 @@ async fn a_delayed_cache_write_does_not_restore_an_old_version_after_expiry() {
             ..settings(&redis)
         },
     );
+    assert!(other.cached.connected(PATIENCE).await);
     other.lock(key).await;
     assert!(other.cached.flush(PATIENCE).await);
-    eventually(|| async { version_in(&redis, &name(key)).await.is_none() }).await;
+    eventually(|| async { version_in(&redis, key).await.is_none() }).await;
     proxy.set(Mode::Forward);
     assert!(late.cached.flush(PATIENCE).await);
     assert_eq!(other.read(key).await.record.version, 1);
@@ -86,10 +85,10 @@ async fn a_delayed_cache_write_keeps_a_newer_version_in_redis() {
     let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
     let (late, proxy) = Instance::cut_off(&backend, &redis, Duration::from_millis(1)).await;
     let key = make(&late.cached, 10).await;
-    let other = Instance::new(&backend, &settings(&redis));
+    let other = Instance::connected(&backend, &redis).await;
     other.lock(key).await;
     assert!(other.cached.flush(PATIENCE).await);
     proxy.set(Mode::Forward);
     assert!(late.cached.flush(PATIENCE).await);
-    assert_eq!(version_in(&redis, &name(key)).await, Some(1));
+    assert_eq!(version_in(&redis, key).await, Some(1));
 }

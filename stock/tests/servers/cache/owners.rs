@@ -130,6 +130,30 @@ async fn a_copy_on_mariadb_never_shares_stock_with_the_shop_even_after_a_refresh
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_copy_that_has_the_cache_shares_nothing_after_the_shops_dump_is_loaded_into_it() {
+    let cache = Cache::start().await;
+    let folder = TempDir::new().unwrap();
+    let server = SqlServer::start().await.unwrap();
+    server.create_database("staging").await.unwrap();
+    let copy = cache.serve_as_owner(&folder, &server.url("staging")).await;
+    let shop = cache.serve(&folder, &server.url("test")).await;
+    shop.client.make(1, 5).await;
+    eventually(async || shop.log().contains(TAKEN)).await;
+    let refresh = "BEGIN; REPLACE INTO product_stocks SELECT * FROM test.product_stocks;
+        REPLACE INTO product_stock_logs SELECT * FROM test.product_stock_logs;
+        REPLACE INTO stock_facts SELECT * FROM test.stock_facts; COMMIT";
+    server.query("staging", refresh).await.unwrap();
+
+    let select = "SELECT number FROM stock_facts WHERE name = 'redis_token'";
+    let token = async |database| server.query(database, select).await.unwrap();
+    eventually(async || is_connected(&shop).await || token("staging").await != token("test").await)
+        .await;
+    add_and_cache(&copy, 100).await;
+    assert!(is_connected(&copy).await && !is_connected(&shop).await);
+    assert_eq!([stock(&shop).await, stock(&copy).await], [5, 105]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn instances_that_reach_one_database_at_different_addresses_share_its_cache() {
     let cache = Cache::start().await;
     let folder = TempDir::new().unwrap();

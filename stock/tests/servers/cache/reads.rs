@@ -20,15 +20,15 @@ async fn a_read_reports_whether_the_process_redis_or_the_database_served_it() {
     let figures = PrometheusBuilder::new().install_recorder().unwrap();
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
+    let key = make(backend.row_lock().as_ref(), 10).await;
     let (first, second) = tokio::join!(
         Instance::connected(&backend, &redis),
         Instance::connected(&backend, &redis)
     );
-    let key = make(backend.row_lock().as_ref(), 10).await;
     let before = ["local", "redis", "database"].map(|level| reads(&figures, level));
     assert_eq!(first.read(key).await.level, Level::Database);
     assert_eq!(first.read(key).await.level, Level::Local);
-    eventually(|| async { version_in(&redis, &name(key)).await == Some(0) }).await;
+    eventually(|| async { version_in(&redis, key).await == Some(0) }).await;
     assert_eq!(second.read(key).await.level, Level::Redis);
     assert_eq!(second.read(key).await.level, Level::Local);
     let after = ["local", "redis", "database"].map(|level| reads(&figures, level));
@@ -38,7 +38,7 @@ async fn a_read_reports_whether_the_process_redis_or_the_database_served_it() {
     );
 
     let record = first.lock(key).await;
-    eventually(|| async { version_in(&redis, &name(key)).await == Some(1) }).await;
+    eventually(|| async { version_in(&redis, key).await == Some(1) }).await;
     let expected = [
         ("id", record.id.to_string()),
         ("product_id", "1".into()),
@@ -49,10 +49,14 @@ async fn a_read_reports_whether_the_process_redis_or_the_database_served_it() {
         ("version", "1".into()),
     ];
     assert_eq!(
-        hash(&redis, &name(key)).await,
+        hash(&redis, &name(&redis, key).await).await,
         expected.map(|(field, value)| (field.to_owned(), value))
     );
-    let Reply::Int(ttl) = redis.command(&["PTTL", &name(key)]).await.unwrap() else {
+    let Reply::Int(ttl) = redis
+        .command(&["PTTL", &name(&redis, key).await])
+        .await
+        .unwrap()
+    else {
         panic!("no time to live")
     };
     assert!((200_000..=300_000).contains(&ttl), "{ttl} ms");
@@ -62,11 +66,11 @@ async fn a_read_reports_whether_the_process_redis_or_the_database_served_it() {
 async fn a_slow_database_read_does_not_put_a_stale_record_into_the_cache() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
+    let key = make(backend.row_lock().as_ref(), 10).await;
     let (slow, quick) = tokio::join!(
         Instance::connected(&backend, &redis),
         Instance::connected(&backend, &redis)
     );
-    let key = make(backend.row_lock().as_ref(), 10).await;
     slow.repository.close();
     let (reads, cached) = (slow.repository.reads(), slow.cached.clone());
     let reading = tokio::spawn(async move { cached.read(key).await.unwrap() });
@@ -74,7 +78,7 @@ async fn a_slow_database_read_does_not_put_a_stale_record_into_the_cache() {
 
     // The slow instance has read version 0, and has not received it yet.
     quick.lock(key).await;
-    eventually(|| async { version_in(&redis, &name(key)).await == Some(1) }).await;
+    eventually(|| async { version_in(&redis, key).await == Some(1) }).await;
     slow.repository.open();
     assert_eq!(
         reading.await.unwrap().record.version,
@@ -84,8 +88,8 @@ async fn a_slow_database_read_does_not_put_a_stale_record_into_the_cache() {
 
     // This message comes after all others of the instance.
     let other = slow.lock(make(&slow.cached, 1).await).await;
-    eventually(|| async { version_in(&redis, &name(other.key)).await == Some(1) }).await;
-    assert_eq!(version_in(&redis, &name(key)).await, Some(1));
+    eventually(|| async { version_in(&redis, other.key).await == Some(1) }).await;
+    assert_eq!(version_in(&redis, key).await, Some(1));
     eventually(|| async { slow.read(key).await.record.version == 1 }).await;
 }
 
@@ -93,8 +97,8 @@ async fn a_slow_database_read_does_not_put_a_stale_record_into_the_cache() {
 async fn concurrent_cache_misses_for_a_record_share_one_database_read() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
-    let instance = Instance::connected(&backend, &redis).await;
     let key = make(backend.row_lock().as_ref(), 10).await;
+    let instance = Instance::connected(&backend, &redis).await;
     let before = instance.repository.reads();
     instance.repository.close();
     let mut readers = tokio::task::JoinSet::new();
@@ -191,14 +195,14 @@ async fn a_replayed_response_does_not_put_its_old_record_into_the_cache() {
 async fn after_a_cache_warm_up_records_are_read_from_the_local_cache() {
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
     let redis = redis.unwrap();
-    let (first, second) = tokio::join!(
-        Instance::connected(&backend, &redis),
-        Instance::connected(&backend, &redis)
-    );
     let mut keys = Vec::new();
     for _ in 0..20 {
         keys.push(make(backend.row_lock().as_ref(), 10).await);
     }
+    let (first, second) = tokio::join!(
+        Instance::connected(&backend, &redis),
+        Instance::connected(&backend, &redis)
+    );
     let mut wanted = keys.clone();
     wanted.push(fresh_key());
     let reads = (first.repository.reads(), second.repository.reads());
@@ -211,7 +215,7 @@ async fn after_a_cache_warm_up_records_are_read_from_the_local_cache() {
         }
     );
     for key in &keys {
-        eventually(async || version_in(&redis, &name(*key)).await == Some(0)).await;
+        eventually(async || version_in(&redis, *key).await == Some(0)).await;
     }
     assert_eq!(
         second.cached.warm(&wanted).await.unwrap(),

@@ -13,19 +13,6 @@ use crate::support::backends::Backend;
 use crate::support::program::{Service, run};
 use crate::support::service::Client;
 
-/// Starts an instance, and waits until it uses this Redis.
-async fn with_cache(url: &str, redis: &RedisServer) -> Service {
-    let port = redis.port().to_string();
-    let settings = [
-        ("DATABASE_URL", url),
-        ("REDIS_HOST", "127.0.0.1"),
-        ("REDIS_PORT", &port),
-    ];
-    let service = Service::start(&settings).await;
-    eventually(async || service.figure("stock_cache_connected").await > 0.5).await;
-    service
-}
-
 async fn errors_of(args: &[&str], settings: &[(&str, &str)]) -> String {
     String::from_utf8(run(args, settings).await.stderr).unwrap()
 }
@@ -162,30 +149,6 @@ async fn a_cluster_sentinel_or_sharded_redis_as_the_cache_is_reported_as_such() 
         let service = Service::start(&settings).await;
         eventually(async || service.log().contains(name)).await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_import_warns_if_it_bypasses_the_shared_cache_of_the_instances() {
-    let backend = Backend::mariadb().await;
-    let redis = RedisServer::start().await.unwrap();
-    let import = [
-        "import",
-        "--apply",
-        concat!(env!("CARGO_MANIFEST_DIR"), "/sample.csv"),
-    ];
-    let port = redis.port().to_string();
-    let alone = [("DATABASE_URL", &*backend.url)];
-    let shared = [alone[0], ("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &port)];
-    let warns = async |args: &[&str], settings: &[(&str, &str)]| {
-        errors_of(args, settings)
-            .await
-            .contains("use a shared cache")
-    };
-    assert!(!warns(&import, &alone).await);
-    let _instance = with_cache(&backend.url, &redis).await;
-    assert!(warns(&import, &alone).await);
-    assert!(!warns(&import, &shared).await);
-    assert!(!warns(&["export"], &alone).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

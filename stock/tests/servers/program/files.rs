@@ -6,6 +6,7 @@ use testkit::{PATIENCE, Port, RedisServer, eventually};
 
 use crate::checks::{deliveries, files};
 use crate::support::backends::Backend;
+use crate::support::cached_shop::CachedShop;
 use crate::support::files::{Said, Shop, levels};
 
 fn shop_with_redis(backend: &Backend, redis: &RedisServer, repository: &str) -> Shop {
@@ -66,7 +67,7 @@ async fn an_imported_delivery_updates_caches_and_resident_records() {
 }
 
 #[tokio::test]
-async fn an_import_needs_the_shared_cache_and_rejects_resident_records_without_their_repository() {
+async fn an_import_rejects_resident_records_without_their_repository() {
     let (backend, redis) = (
         Backend::mariadb().await,
         RedisServer::start().await.unwrap(),
@@ -82,9 +83,6 @@ async fn an_import_needs_the_shared_cache_and_rejects_resident_records_without_t
         .await
         .ok();
     let file = "sku,stock\nHOT,5\nCOLD,5\n";
-    let said = shop.stops_at(file, &[]).await;
-    said.has_error("stock: ", "set REDIS_HOST").has_messages(1);
-    let shop = shop_with_redis(&backend, &redis, "row-lock");
     let said = shop.apply(file).await;
     said.is(3, "0 created, 1 reset, 0 unchanged, 1 refused")
         .has_error("refused: line 2", "is resident");
@@ -246,14 +244,23 @@ async fn an_import_sets_the_counted_stock_if_a_cart_expires_concurrently() {
 }
 
 #[tokio::test]
-async fn an_import_warns_if_the_redis_of_the_cache_is_unreachable() {
-    let unused = Port::draw().unwrap();
+async fn pages_show_an_import_that_cannot_reach_redis() {
+    let (shop, unused) = (CachedShop::on_sqlite().await, Port::draw().unwrap());
+    let service = shop.serve().await;
+    service.client.make(1, 0).await;
+    shop.caches(&service, 0).await;
+    std::fs::write(
+        shop.folder.path().join("count.csv"),
+        "variant_id,stock\n1,12\n",
+    )
+    .unwrap();
     let port = unused.number().to_string();
-    let shop = Shop::with(&[("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &port)]);
-    shop.apply("sku,stock\nA,1\n").await;
-    let said = shop.apply("sku,stock\nA,2\n").await;
-    said.is(0, "0 created, 1 reset, 0 unchanged")
-        .has_error("warning: the shared cache", "stock cache clear");
+    shop.run(
+        &["import", "count.csv", "--apply"],
+        &[("REDIS_PORT", &port)],
+    )
+    .await;
+    shop.shows(&service, 12).await;
 }
 
 #[tokio::test]
@@ -261,21 +268,4 @@ async fn any_skus_survive_export_and_import() {
     let backends = tokio::join!(Backend::mariadb(), Backend::mariadb());
     let shop = |backend: &Backend| Shop::with(&[("DATABASE_URL", &backend.url)]);
     files::any_skus_survive(&shop(&backends.0), &shop(&backends.1)).await;
-}
-
-#[tokio::test]
-async fn an_import_needs_no_cache_ten_minutes_after_the_last_instance_has_used_one() {
-    let (backend, redis) = tokio::join!(Backend::mariadb(), RedisServer::start());
-    let redis = redis.unwrap();
-    drop(shop_with_redis(&backend, &redis, "row-lock").serve().await);
-    let (shop, file) = (
-        Shop::with(&[("DATABASE_URL", &backend.url)]),
-        "sku,stock\nA,1\n",
-    );
-    shop.stops_at(file, &[])
-        .await
-        .has_error("stock: ", "wait ten minutes");
-    let wait = "UPDATE stock_facts SET number = number - 601 WHERE name = 'shared_cache'";
-    backend.run_sql(wait).await;
-    shop.apply(file).await.is_clean();
 }

@@ -119,8 +119,18 @@ async fn running_instances_notice_a_lossy_failover_a_restore_and_a_truncated_log
 }
 
 /// Restores the same backup twice, while no instance runs.
-async fn restored_ends_the_cursors(operator: &Operator) {
-    let mut program = operator.serve().await;
+async fn restored_ends_the_cursors(mut operator: Operator) {
+    let redis = RedisServer::start().await.unwrap();
+    operator.settings = vec![
+        ("REDIS_HOST", "127.0.0.1".to_owned()),
+        ("REDIS_PORT", redis.port().to_string()),
+    ];
+    let serve = async || {
+        let program = operator.serve().await;
+        eventually(async || program.figure("stock_cache_connected").await > 0.5).await;
+        program
+    };
+    let mut program = serve().await;
     program.client.make(2, 100).await;
     operator.run(&operator.backup).await;
     for _ in 0..2 {
@@ -130,11 +140,11 @@ async fn restored_ends_the_cursors(operator: &Operator) {
         program.kill();
 
         operator.restore_and_check().await;
-        program = operator.serve().await;
+        program = serve().await;
         // A consumer that kept its copy would skip this record as older.
         let restored = program.client.get("/v1/stocks/2/0").await.ok();
         assert!(restored["version"].as_u64() < copy["version"].as_u64());
-        sell(&program.client, 2, 10).await;
+        sell(&program.client, 2, 20).await;
         let gone = program.client.get(&cursor).await;
         gone.is_problem(410, "changes_pruned");
         gone.has_detail("restore");
@@ -144,12 +154,12 @@ async fn restored_ends_the_cursors(operator: &Operator) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_documented_restore_invalidates_old_feed_cursors_on_sqlite() {
-    restored_ends_the_cursors(&Operator::of_sqlite()).await;
+async fn the_documented_restore_invalidates_old_feed_cursors_and_cached_records_on_sqlite() {
+    restored_ends_the_cursors(Operator::of_sqlite()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_documented_restore_invalidates_old_feed_cursors_on_mariadb() {
+async fn the_documented_restore_invalidates_old_feed_cursors_and_cached_records_on_mariadb() {
     let server = SqlServer::start().await.unwrap();
-    restored_ends_the_cursors(&Operator::of_new(&server).await).await;
+    restored_ends_the_cursors(Operator::of_new(&server).await).await;
 }

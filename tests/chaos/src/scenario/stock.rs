@@ -23,7 +23,7 @@ use std::time::Duration;
 use ::stock::internals::store;
 use ::stock::{Id, Quantity, StockKey};
 use anyhow::ensure;
-use testkit::{Proxy, SqlServer};
+use testkit::{Proxy, RedisServer, SqlServer};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -142,6 +142,8 @@ pub(crate) struct StockWorld {
     pub(crate) node_links: Vec<Arc<Link>>,
     /// The Redis for resident records.
     pub(crate) levels: Option<Arc<Node>>,
+    /// The Redis of the [`Instance::Cached`].
+    pub(crate) cache: Option<RedisServer>,
     pub(crate) instances: Vec<Arc<Member>>,
     /// The links of each instance, if all are [`Instance::Linked`].
     pub(crate) linked: Vec<Arc<Linked>>,
@@ -193,6 +195,9 @@ pub(super) async fn run(
     }
     at_rest(stage, &world, &counters, record).await;
     followers.shutdown().await;
+    if world.cache.is_some() {
+        reader::check_pages_at_rest(&world).await?;
+    }
     finish(&world.instances, record).await;
     world.instances.clear();
     history(stage, &world.database, record).await
@@ -319,6 +324,10 @@ async fn servers(stage: &StockStage, record: &Arc<Record>) -> anyhow::Result<Sto
         Some(servers) => Some(Nodes::levels(servers).await?),
         None => None,
     };
+    let cache = match stage.instances.contains(&Instance::Cached) {
+        true => Some(RedisServer::start().await?),
+        false => None,
+    };
     let database = if stage.container {
         SqlServer::container_mysql9().await?
     } else {
@@ -342,6 +351,7 @@ async fn servers(stage: &StockStage, record: &Arc<Record>) -> anyhow::Result<Sto
         link,
         node_links,
         levels,
+        cache,
         instances,
         linked: Vec::new(),
         counters: Arc::new([]),

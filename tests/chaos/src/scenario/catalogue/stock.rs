@@ -231,9 +231,10 @@ pub(super) fn all() -> Vec<Scenario> {
         ),
         checkouts(
             "stock-cut",
-            "COMMITs never arrive, answers to them are lost, connections break",
+            "COMMITs never arrive, answers to them are lost, connections break; only one instance has the shared cache",
             10,
             StockStage {
+                instances: &[Instance::Cached, SERVICE],
                 link: true,
                 settles: Some(plans::cut_commit),
                 paced: true,

@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use anyhow::Context as _;
 use futures_util::future::{BoxFuture, try_join_all};
-use testkit::StockServer;
+use testkit::{RedisServer, StockServer};
 
 use super::writer::Linked;
 use super::{Counter, DATABASE, StockStage, StockWorld};
@@ -19,6 +20,9 @@ use crate::scenario::world::urls_of;
 pub(crate) enum Instance {
     /// `stock serve` with this repository.
     Service(&'static str),
+    /// `stock serve` with the shared cache. Its pages must also show the changes of the instances
+    /// that have none.
+    Cached,
     /// `stock serve` on the first half of the lock nodes, and after a restart on the second half.
     Moving,
     /// `stock serve` whose connections from other instances and to the database can fail.
@@ -57,6 +61,10 @@ pub(super) async fn start(
             Instance::Service(repository) => {
                 variables.push(("STOCK_REPOSITORY", repository.to_owned()));
             }
+            Instance::Cached => {
+                let cache = world.cache.as_ref().context("no cache was started")?;
+                variables.extend(redis_variables(cache));
+            }
             Instance::Linked => {
                 let linked = Linked::new(&name, &world.database).await?;
                 variables.extend(linked.settings());
@@ -90,15 +98,19 @@ fn variables(stage: &StockStage, settings: &Settings, world: &StockWorld) -> Var
         ("STOCK_BUGS", failpoints.join(",")),
     ];
     if let Some(levels) = &world.levels {
-        variables.extend([
-            ("REDIS_HOST", "127.0.0.1".to_owned()),
-            ("REDIS_PORT", levels.server.port().to_string()),
-        ]);
+        variables.extend(redis_variables(&levels.server));
     }
     for (name, value) in stage.settings {
         variables.push((name, (*value).to_owned()));
     }
     variables
+}
+
+fn redis_variables(redis: &RedisServer) -> Variables {
+    vec![
+        ("REDIS_HOST", "127.0.0.1".to_owned()),
+        ("REDIS_PORT", redis.port().to_string()),
+    ]
 }
 
 fn service(

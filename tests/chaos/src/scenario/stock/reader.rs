@@ -4,14 +4,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use super::Counter;
+use super::{Counter, DATABASE, StockWorld};
 use crate::record::Record;
+use crate::record::stock::stored;
 use crate::requests::{Levels, Outcome, Question};
 
 /// How long the page waits for a response.
 const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a page may lack a commit.
+const MAX_STALENESS: Duration = Duration::from_secs(3);
 
 /// Reads the variants in turn, for ever. A cached record may be stale, but never older than in an
 /// earlier read.
@@ -34,5 +38,33 @@ pub(super) async fn read(counter: Counter, variants: u64, record: Arc<Record>) {
                 ));
             }
         }
+    }
+}
+
+/// Checks that the pages of every instance catch up with the database.
+pub(super) async fn check_pages_at_rest(world: &StockWorld) -> anyhow::Result<()> {
+    let committed = stored(&world.database, DATABASE, 0).await?;
+    let until = Instant::now() + MAX_STALENESS;
+    for counter in world.counters.iter() {
+        for row in &committed {
+            while shown_version(counter, row.key.variant).await < Some(row.version) {
+                if Instant::now() > until {
+                    world.record.broke(format!(
+                        "a page lacks version {} of {} after {MAX_STALENESS:?}",
+                        row.version, row.key
+                    ));
+                    return Ok(());
+                }
+                sleep(Duration::from_millis(30)).await;
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn shown_version(counter: &Counter, variant: u64) -> Option<u64> {
+    match counter.ask(Question::Read { variant }, TIMEOUT).await {
+        Ok(Outcome::Done { records }) => records.first().map(|levels| levels.version),
+        _ => None,
     }
 }

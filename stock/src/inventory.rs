@@ -22,6 +22,7 @@ mod limits;
 mod line;
 mod lists;
 mod name;
+mod open_orders;
 mod order;
 mod order_status;
 mod order_totals;

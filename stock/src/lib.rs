@@ -52,6 +52,7 @@
 //! | set a cart | [`order`](Inventory::order), then [`lock`](Order::lock) |
 //! | pay, ship, cancel or take back an order | [`reserve`](Order::reserve), [`deduct`](Order::deduct), [`cancel`](Order::cancel), [`return_lines`](Order::return_lines) |
 //! | see what became of an order | [`status`](Order::status) |
+//! | list the carts, or the orders that are paid and not shipped | [`open_orders`](Inventory::open_orders) |
 //! | book received goods, a loss or a count | [`add`](Inventory::add), [`remove`](Inventory::remove), [`count`](Inventory::count) |
 //! | book a delivery or a transfer of several lines | [`basket`](Inventory::basket) |
 //! | keep another system up to date | [`latest_cursor`](Inventory::latest_cursor), [`changes`](Inventory::changes) |
@@ -144,7 +145,7 @@ pub use self::{
     redis_address::RedisAddress,
     settings::RepositoryKind,
     store::feed::ChangeCursor,
-    store::{MAX_PAGE, Page, PageSize},
+    store::{MAX_PAGE, OpenOrder, OrderSelection, Page, PageSize},
 };
 
 /// Runs the example of the README.

@@ -57,6 +57,7 @@ pub(crate) use self::db::url::{DatabaseUrl, InvalidDatabaseUrl};
 pub(crate) use self::error::StoreError;
 pub(crate) use self::holds::lists::DueCursor;
 pub(crate) use self::holds::locked::LockedRows;
+pub use self::holds::open_orders::{OpenOrder, OrderSelection};
 pub(crate) use self::lock_nodes::LockNodes;
 pub(crate) use self::pace::WritePace;
 pub(crate) use self::page::Filter;

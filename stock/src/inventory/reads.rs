@@ -17,7 +17,7 @@ use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::RequestId;
 use crate::domain::sku::WithSku;
 use crate::store::feed::{CursorFault, FeedPage};
-use crate::store::{MAX_PAGE, Page, PageSize, StoreError};
+use crate::store::{MAX_PAGE, OpenOrder, Page, PageSize, StoreError};
 
 /// Which pending orders must be written back to the database before a read. An order for a resident
 /// record is pending while only Redis has it.
@@ -145,13 +145,17 @@ impl NoteVersions for HoldRow {
     fn note_versions(&self, _: &Cached) {}
 }
 
+impl NoteVersions for OpenOrder {
+    fn note_versions(&self, _: &Cached) {}
+}
+
 impl<T: NoteVersions> NoteVersions for Vec<T> {
     fn note_versions(&self, cache: &Cached) {
         self.iter().for_each(|item| item.note_versions(cache));
     }
 }
 
-impl<T: NoteVersions> NoteVersions for Page<T> {
+impl<T: NoteVersions, Cursor> NoteVersions for Page<T, Cursor> {
     fn note_versions(&self, cache: &Cached) {
         self.items.note_versions(cache);
     }

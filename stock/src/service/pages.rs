@@ -12,7 +12,7 @@ use super::app::App;
 
 /// The path and contents of each file. They are served without a token, because the page asks for
 /// one before it reads any data.
-pub(super) const STATIC_FILES: [(&str, &str); 16] = [
+pub(super) const STATIC_FILES: [(&str, &str); 17] = [
     ("/", include_str!("pages/room.html")),
     ("/room.css", include_str!("pages/room.css")),
     ("/room.js", include_str!("pages/room.js")),
@@ -23,6 +23,10 @@ pub(super) const STATIC_FILES: [(&str, &str); 16] = [
     ("/js/chart.js", include_str!("pages/js/chart.js")),
     ("/js/demo.js", include_str!("pages/js/demo.js")),
     ("/js/dom.js", include_str!("pages/js/dom.js")),
+    (
+        "/js/open-orders.js",
+        include_str!("pages/js/open-orders.js"),
+    ),
     ("/js/order.js", include_str!("pages/js/order.js")),
     ("/js/parts.js", include_str!("pages/js/parts.js")),
     ("/js/record.js", include_str!("pages/js/record.js")),

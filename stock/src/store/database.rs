@@ -178,13 +178,13 @@ impl Store {
 
     /// Runs a query whose last parameter is its row limit, and returns a page. The limit is one
     /// more than the page size, to find out whether another page follows.
-    pub(super) async fn query_page<T>(
+    pub(super) async fn query_page<T, Cursor>(
         &self,
         statement: Statement<'_>,
         size: PageSize,
         read: fn(&Row) -> Result<T, StoreError>,
-        cursor: fn(&T) -> u64,
-    ) -> Result<Page<T>, StoreError> {
+        cursor: fn(&T) -> Cursor,
+    ) -> Result<Page<T, Cursor>, StoreError> {
         let found = self
             .query_rows(statement.bind(u64::from(size.get()) + 1), read)
             .await?;

@@ -38,6 +38,7 @@ macro_rules! select_hold_rows {
 
 pub(super) mod lists;
 pub(super) mod locked;
+pub(super) mod open_orders;
 mod pruning;
 pub(super) mod search;
 pub(super) mod writes;

@@ -33,16 +33,16 @@ impl Default for PageSize {
 /// One page of a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Page<T> {
+pub struct Page<T, Cursor = u64> {
     /// The items, in the order of the list.
     pub items: Vec<T>,
     /// The cursor of the next page. `None` on the last page.
-    pub next: Option<u64>,
+    pub next: Option<Cursor>,
 }
 
-impl<T> Page<T> {
+impl<T, Cursor> Page<T, Cursor> {
     /// Makes a page from a result that may have one item more than the page.
-    pub(super) fn new(mut found: Vec<T>, size: PageSize, cursor: impl Fn(&T) -> u64) -> Self {
+    pub(super) fn new(mut found: Vec<T>, size: PageSize, cursor: impl Fn(&T) -> Cursor) -> Self {
         let fits = usize::try_from(size.0).unwrap_or(usize::MAX);
         let is_last = found.len() <= fits;
         found.truncate(fits);

@@ -5,6 +5,7 @@ mod consistency;
 mod fences;
 mod fencing_recipe;
 mod inventory;
+mod open_orders;
 mod order_model;
 mod orders;
 #[cfg(feature = "server-tests")]

@@ -10,6 +10,7 @@ mod lag;
 pub(crate) mod lease;
 mod lost_answers;
 mod marks;
+mod open_orders;
 mod refused_orders;
 mod release;
 mod request_ids;

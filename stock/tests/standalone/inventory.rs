@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use stock::internals::instance::instance_of;
-use stock::{Inventory, PageSize, RepositoryKind, Request, Selection};
+use stock::{Inventory, OrderSelection, PageSize, RepositoryKind, Request, Selection};
 use testkit::eventually;
 
 use crate::support::backends::{Backend, sim_locks};
@@ -132,6 +132,10 @@ async fn every_call_to_a_closed_inventory_says_so_and_is_not_retryable() {
         inventory.list(&Selection::all(), None, size).await.err(),
         inventory.log("TEE", None, size).await.err(),
         inventory.order_holds("1", None, None, size).await.err(),
+        inventory
+            .open_orders(&OrderSelection::all(), None, size)
+            .await
+            .err(),
         inventory.earlier_answer("1").await.err(),
         inventory.rename_sku("TEE", "SHIRT").await.err(),
         inventory.latest_cursor().await.err(),

@@ -1,5 +1,6 @@
 //! No request and no background pass reads more of large tables than its job needs.
 
+mod open_orders;
 mod tables;
 
 use std::time::{Duration, SystemTime};

@@ -1,6 +1,7 @@
 //! The endpoints for whole orders: locking lines, reading an order, and moving its units.
 
 mod bodies;
+mod list;
 mod responses;
 
 use axum::Json;
@@ -29,6 +30,7 @@ type OrderHandlerResult = Result<(HeaderMap, Json<OrderRecords>), Problem>;
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
+        .routes(routes!(list::list_open_orders))
         .routes(routes!(read_order))
         .routes(routes!(lock_order))
         .routes(routes!(reserve_order))

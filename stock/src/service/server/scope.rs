@@ -15,7 +15,8 @@ const READ_SCOPE_GET_ROUTES: [&str; 3] = [
 ];
 
 /// The additional routes that `order` tokens may GET.
-const ORDER_SCOPE_EXTRA_GET_ROUTES: [&str; 4] = [
+const ORDER_SCOPE_EXTRA_GET_ROUTES: [&str; 5] = [
+    "/v1/orders",
     "/v1/orders/{order_id}",
     "/v1/stocks/{variant_id}/{warehouse_id}/holds",
     "/v1/orders/{order_id}/holds",

@@ -36,6 +36,7 @@ const REQUESTS: &[(&str, &[&str])] = &[
     ("GET /v1/stocks?sku_prefix=A", READ),
     ("GET /v1/stocks/1/1", READ),
     ("GET /v1/stocks/1/1/holds", READ_ORDERS),
+    ("GET /v1/orders", READ_ORDERS),
     ("GET /v1/orders/1", READ_ORDERS),
     ("GET /v1/orders/1/holds", READ_ORDERS),
     ("GET /v1/requests/1", READ_ORDERS),

@@ -208,6 +208,56 @@ async fn the_order_view_shows_shipped_returned_and_cancelled_units() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_view_of_open_orders_shows_paid_orders_apart_from_carts() {
+    let running = shop().await;
+    let post = async |path: &str, body: Value| running.ask(Method::POST, path, body).await;
+    let shoes = |quantity: u64| json!([{"sku": "SHOE-1", "quantity": quantity}]);
+    let cart = json!({"customer": "<b>c17", "lines": shoes(6)});
+    post("/v1/orders/45/lock", cart).await;
+    post("/v1/orders/45/reserve", json!({"lines": shoes(4)})).await;
+    // The first page of carts ends with one of these ids.
+    let cart = |number| {
+        let order = format!("5&#+%{number}");
+        json!({"operation": "lock", "sku": "SHOE-9", "quantity": 1, "order_id": order})
+    };
+    let carts = Vec::from_iter((10..60).map(cart));
+    post("/v1/operations", json!({"operations": carts})).await;
+
+    let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
+    browser.page.goto(&running.url("/")).await.unwrap();
+    click(&browser, "Orders").await;
+    view(&browser, "Open orders").await;
+    // The last two columns are times in the browser's format, so only their presence is compared.
+    let rows = |label: &str| {
+        format!(
+            "[...document.querySelectorAll('[aria-label=\"{label}\"] tbody tr')].map((row) => \
+             [...row.cells].map((cell, column) => column < 4 ? cell.textContent : /\\d/.test(cell.textContent)))"
+        )
+    };
+    let (paid, unpaid) = (rows("Paid, not shipped"), rows("Not paid yet"));
+    assert_eq!(
+        browser.run(&format!("return {paid}")).await,
+        json!([["43", "", "0", "6", true], ["45", "<b>c17", "2", "4", true]])
+    );
+    let count = format!("{unpaid}.length");
+    assert_eq!(browser.run(&format!("return {count}")).await, json!(50));
+    let more = "document.querySelector('#view .more:not([hidden])').click()";
+    browser.run(more).await;
+    browser
+        .until_true(PATIENCE, &format!("{count} === 52"))
+        .await;
+    let unpaid = browser.run(&format!("return {unpaid}")).await;
+    assert_eq!(unpaid[0], json!(["45", "<b>c17", "2", "4", true, false]));
+    assert_eq!(unpaid[50], json!(["5&#+%59", "", "1", "0", true, false]));
+    assert_eq!(unpaid[51], json!([ORDER, "", "3", "0", true, true]));
+
+    click(&browser, ORDER).await;
+    assert_has(&view(&browser, &format!("Order {ORDER}")).await, "3 Lines");
+    assert_eq!(browser.console_problems().await, Vec::<String>::new());
+    browser.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn each_control_room_view_fits_a_desktop_and_a_phone_without_sideways_scrolling() {
     let running = shop().await;
     let views = [
@@ -215,6 +265,7 @@ async fn each_control_room_view_fits_a_desktop_and_a_phone_without_sideways_scro
         ("running-out", "/#/running-out?below=52", "Running out"),
         ("record", "/#/stock/1/0", MARKUP),
         ("order", "/#/orders/43", "Order 43"),
+        ("open-orders", "/#/orders", "Open orders"),
     ];
     for (width, height) in [DESKTOP, PHONE] {
         let browser = Browser::open(width, height).await;

@@ -142,6 +142,8 @@ pub(super) fn questions() -> Vec<Value> {
         "/v1/orders/sent?limit=1",
         "/v1/orders/sent?cursor=1",
         "/v1/orders/parts",
+        "/v1/orders?state=reserved&warehouse_id=0",
+        "/v1/orders?limit=1&cursor=63617274",
         "/v1/requests/cart-extend",
     ];
     let retries = stored().into_iter().map(keyed).collect();

@@ -17,6 +17,10 @@
  *   cancelled: number | null, refunded: number | null, expired: number | null, returned: number | null}} OrderLine
  */
 /**
+ * @typedef {{order_id: string, customer: string | null, locked: number, reserved: number, created_at: string,
+ *   expires_at: string | null}} OpenOrder
+ */
+/**
  * @typedef {Place & {request_id: string, order_id: string | null, action: string, quantity: number, before: Levels,
  *   after: Levels, version: number, created_at: string, reason?: string | null, reference?: string | null}} Entry
  */

@@ -2,6 +2,7 @@
 
 import { Refusal, explain } from "./api.js";
 import { byId, el } from "./dom.js";
+import { openOrdersView } from "./open-orders.js";
 import { orderView } from "./order.js";
 import { localTime } from "./parts.js";
 import { recordView } from "./record.js";
@@ -23,6 +24,7 @@ async function read(path, query) {
   if (path === "/running-out") return runningOutView(query.get("below") || "5");
   const record = path.match(/^\/stock\/(\d+)\/(\d+)$/);
   if (record) return recordView(record[1], record[2]);
+  if (path === "/orders") return openOrdersView();
   if (path.startsWith("/orders/")) return orderView(decoded(path.slice("/orders/".length)));
   return { title: "No such view", parts: [el("a", { href: "#/stock" }, "All records")] };
 }

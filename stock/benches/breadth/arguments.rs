@@ -46,6 +46,7 @@ pub(crate) enum Call {
     LowStockInWarehouse,
     Levels,
     Changes,
+    OpenOrders,
     Count,
     Basket,
     Create,

@@ -5,6 +5,7 @@
 mod baseline;
 mod http;
 pub(crate) mod library;
+mod open_orders;
 
 use anyhow::ensure;
 use clap::ValueEnum as _;
@@ -37,6 +38,7 @@ impl Call {
             Self::LowStockInWarehouse => "low stock in a warehouse",
             Self::Levels => "levels of 100 SKUs",
             Self::Changes => "page of changes",
+            Self::OpenOrders => "page of open orders",
             Self::Count => "count of one record",
             Self::Basket => "basket of 1,000 lines",
             Self::Create => "creation of 1,000 records",
@@ -47,7 +49,7 @@ impl Call {
     fn steps(self, interface: Interface, records: u64) -> impl Iterator<Item = Step> {
         let count = match self {
             Self::Basket | Self::Create => 10,
-            Self::List | Self::LowStock | Self::LowStockInWarehouse => 20,
+            Self::List | Self::LowStock | Self::LowStockInWarehouse | Self::OpenOrders => 20,
             Self::Prefix | Self::PrefixInWarehouse | Self::Levels | Self::Changes => 100,
             Self::Count => 500,
         };
@@ -102,8 +104,15 @@ pub(crate) async fn measure_all(shop: &mut Shop<'_>) -> anyhow::Result<()> {
     for &call in Call::value_variants() {
         for (interface, name) in [(Interface::Http, "HTTP"), (Interface::Library, "library")] {
             let row = format!("{}, {name}", call.name());
-            if shop.arguments.includes(&row) {
-                measure(shop, &row, call, interface).await?;
+            if !shop.arguments.includes(&row) {
+                continue;
+            }
+            if call == Call::OpenOrders {
+                shop.run_on_both(open_orders::PLACE).await?;
+            }
+            measure(shop, &row, call, interface).await?;
+            if call == Call::OpenOrders {
+                shop.run_on_both(open_orders::REMOVE).await?;
             }
         }
     }

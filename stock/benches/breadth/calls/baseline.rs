@@ -38,6 +38,12 @@ pub(super) fn script(step: Step, engine: Engine) -> String {
             "SELECT l.*, sku FROM product_stock_logs AS l LEFT JOIN stock_skus AS k ON k.variant_id = l.variant_id
             WHERE id > {cursor} ORDER BY id LIMIT {LARGE};"
         ),
+        Call::OpenOrders => format!(
+            "SELECT order_id, SUM(locked), SUM(reserved), MIN(h.created_at), MIN(expires_at)
+            FROM product_stocks AS s CROSS JOIN stock_holds AS h ON stock_id = s.id AND state = 'open'
+            WHERE held_locked + held_reserved > 0
+            GROUP BY order_id HAVING SUM(reserved) > 0 ORDER BY order_id LIMIT {USUAL};"
+        ),
         Call::Count => change("reset", format!("{} - stock", step.counted())),
         Call::Basket => change("add", "1".to_owned()),
         Call::Create => format!(

@@ -39,6 +39,7 @@ pub(super) fn send(agent: &Agent, url: &str, step: Step) -> anyhow::Result<usize
         Call::LowStockInWarehouse => get("stocks?available_below=5&warehouse_id=0".to_owned()),
         Call::Levels => get(format!("levels?sku={}", step.skus().join("&sku="))),
         Call::Changes => get(format!("changes?after={cursor}")),
+        Call::OpenOrders => get("orders?state=reserved".to_owned()),
         Call::Count => change("reset", step.counted()),
         Call::Basket => change("add", 1),
         Call::Create => {

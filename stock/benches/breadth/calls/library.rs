@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stock::{Inventory, MAX_PAGE, PageSize, Selection};
+use stock::{Inventory, MAX_PAGE, OrderSelection, PageSize, Selection};
 
 use super::{Call, Interface, Step};
 
@@ -44,6 +44,10 @@ async fn make_call(inventory: &Inventory, step: Step) -> Result<usize, stock::Er
             let cursor = step.cursor().to_string().parse()?;
             let page = inventory.changes(&cursor, Duration::ZERO).await?;
             Ok(page.items.len())
+        }
+        Call::OpenOrders => {
+            let (paid, size) = (OrderSelection::reserved(), PageSize::default());
+            Ok(inventory.open_orders(&paid, None, size).await?.items.len())
         }
         Call::Count => inventory
             .count(step.skus().concat(), step.counted())

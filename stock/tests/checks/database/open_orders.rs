@@ -32,11 +32,11 @@ async fn the_open_orders_of_a_random_shop_equal_a_plain_query(backend: &Backend)
     let inventory = open(backend).await;
     let records = SKUS.map(|sku| [0, 1].map(|id| (RecordName::sku(sku).warehouse(id), 1_000)));
     inventory.create_all(records.concat()).await.unwrap();
-    for _ in 0..2 {
+    for day in ["2020-01-01", "2020-01-02"] {
         for _ in 0..40 {
             change_an_order(&inventory, &mut random).await;
         }
-        expire_some_holds(backend, &mut random).await;
+        expire_some_holds(backend, day, &mut random).await;
         assert!(!plain_query(backend, "TRUE", "TRUE").await.is_empty());
         for (selection, having) in [
             (OrderSelection::all(), "TRUE"),
@@ -87,10 +87,11 @@ async fn change_an_order(inventory: &Inventory, random: &mut StdRng) {
     }
 }
 
-async fn expire_some_holds(backend: &Backend, random: &mut StdRng) {
+/// A hold must not expire twice at the same time, because the second expiry would count as a retry.
+async fn expire_some_holds(backend: &Backend, day: &str, random: &mut StdRng) {
     let remainder = random.random_range(0..4);
     let expire = format!(
-        "UPDATE stock_holds SET expires_at = '2020-01-01 00:00:00.000'
+        "UPDATE stock_holds SET expires_at = '{day} 00:00:00.000'
         WHERE expires_at IS NOT NULL AND id % 4 = {remainder}"
     );
     backend.run_sql(&expire).await;

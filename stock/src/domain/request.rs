@@ -168,6 +168,13 @@ impl Request {
             .is_some_and(|kind| !kind.has_own_changes())
     }
 
+    /// Whether the request may give holds a new expiry time.
+    pub(crate) fn sets_expiry(&self) -> bool {
+        let mut changes = self.changes.iter();
+        changes.any(|change| change.expires_in.is_some())
+            || self.order_kind().and_then(OrderKind::expires_in).is_some()
+    }
+
     /// The lines of a move or a return.
     pub(crate) fn lines(&self) -> &[Portion] {
         self.order_kind().map_or(&[], OrderKind::lines)

@@ -1,9 +1,12 @@
 //! The two round trips before a COMMIT: one locks rows and reads what requests need, the other
 //! writes their changes.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use super::conflict::ConflictCause;
 use super::customers::{self, CustomerRowSearch};
 use super::db::row::Row;
+use super::db::session::{parse_database_time, select_database_time};
 use super::db::statement::{Statement, sorted_distinct};
 use super::holds::parse_hold_row;
 use super::holds::search::HoldSearch;
@@ -86,6 +89,7 @@ impl Transaction {
         let ids = sorted_distinct(requests.iter().map(|request| request.request_id.clone()));
         let mut hold_search = HoldSearch::new(requests);
         let mut customer_search = CustomerRowSearch::new(requests);
+        let needs_clock = requests.iter().any(|request| request.sets_expiry());
         let mut lock = Some(records::lock_statement(keys, wait));
         let mut locked_rows = Vec::new();
         loop {
@@ -112,6 +116,7 @@ impl Transaction {
                 other_holds,
                 vec![log::select_by_requests(&ids)],
                 Vec::from_iter(needs.fence.then(facts::select_forwarding_fence)),
+                Vec::from_iter(needs_clock.then(select_database_time)),
             ];
             let [
                 rows,
@@ -121,6 +126,7 @@ impl Transaction {
                 other_holds,
                 logged,
                 fence,
+                clock,
             ] = match self.run_groups_in_one_round_trip(groups).await {
                 Err(error) if wait != RowLockWait::Long && error.is_statement_timeout() => {
                     return Ok(None);
@@ -134,6 +140,7 @@ impl Transaction {
             let mut customer_rows = parse_rows(&customers, customers::parse_customer_row)?;
             customer_rows.extend(parse_rows(&revisions, customers::parse_customer_row)?);
             if !customer_search.widen_if_incomplete(&holds, &customer_rows) && !lacks_holds {
+                self.clock = parse_rows(&clock, parse_database_time)?.pop();
                 return Ok(Some(LockedData {
                     rows: locked_rows,
                     holds,
@@ -161,17 +168,28 @@ impl Transaction {
 
     /// Writes rows, log entries, holds, and the rows of customers.
     pub async fn save(&mut self, changeset: &Changeset) -> Result<(), StoreError> {
+        let now = self.time_for_expiry(&changeset.holds).await?;
         let mut statements = Vec::from_iter(customers::insert_statement(&changeset.customer_rows));
         let has_customers = !statements.is_empty();
         statements.extend(records::writes::update_statement(&changeset.rows));
         statements.extend(self.log_insert_statements(&changeset.entries));
-        statements.extend(holds::writes::statements_for(&changeset.holds));
+        statements.extend(holds::writes::statements_for(&changeset.holds, now));
         match self.execute_all(statements).await {
             Err(error) if has_customers && error.is_unique_violation() => {
                 Err(ConflictCause::RowChanged.into())
             }
             saved => saved,
         }
+    }
+
+    /// The time since the Unix epoch from which the new expiry times of these holds count. It takes
+    /// no round trip after [`try_lock_rows_and_read`](Self::try_lock_rows_and_read).
+    async fn time_for_expiry(&mut self, holds: &[HoldRow]) -> Result<Duration, StoreError> {
+        if self.clock.is_none() && holds::writes::need_clock(holds) {
+            self.clock = Some(Box::pin(self.session.database_time()).await?);
+        }
+        let now = self.clock.unwrap_or(UNIX_EPOCH);
+        Ok(now.duration_since(UNIX_EPOCH).unwrap_or_default())
     }
 }
 

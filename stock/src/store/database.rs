@@ -101,7 +101,7 @@ fn store_with_pools(url: &DatabaseUrl, pools: [Pool; 2], data_loss: DataLossSign
 /// there is no such record.
 pub async fn audit(store: &Store, key: StockKey) -> Result<Option<Audit>, StoreError> {
     let session = store.begin().await?.session.allow_read_only_server();
-    let mut transaction = Transaction { session };
+    let mut transaction = Transaction::new(session);
     let Some(row) = transaction.lock_rows(&[key]).await?.pop() else {
         transaction.rollback().await;
         return Ok(None);
@@ -149,9 +149,8 @@ impl Store {
     /// Opens a transaction that is going to write. If it is dropped without a commit, it is rolled
     /// back.
     pub async fn begin(&self) -> Result<Transaction, StoreError> {
-        Ok(Transaction {
-            session: self.transactions.acquire_session().await?.begin().await?,
-        })
+        let session = self.transactions.acquire_session().await?;
+        Ok(Transaction::new(session.begin().await?))
     }
 
     /// Whether two transactions can be open at once.

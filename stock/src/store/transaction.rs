@@ -1,5 +1,7 @@
 //! One transaction. Each table adds its own methods.
 
+use std::time::SystemTime;
+
 use super::StoreError;
 use super::conflict::ConflictCause;
 use super::db::row::Row;
@@ -13,9 +15,16 @@ use crate::error_chain::chain;
 #[derive(Debug)]
 pub struct Transaction {
     pub(super) session: Session,
+    /// The database's time, if it was read after the rows were locked. Expiry times count from it.
+    pub(super) clock: Option<SystemTime>,
 }
 
 impl Transaction {
+    pub(super) fn new(session: Session) -> Self {
+        let clock = None;
+        Self { session, clock }
+    }
+
     /// Commits the transaction. After [`StoreError::Unknown`], its changes may or may not have been
     /// written. After any other error, nothing was written.
     pub async fn commit(self) -> Result<(), StoreError> {

@@ -48,6 +48,16 @@ const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
 /// A transaction that waits this long for a response may be stuck behind a hanging commit.
 const SLOW_RESPONSE_THRESHOLD: Duration = Duration::from_millis(500);
 
+/// A statement that reads the database's clock.
+pub(in crate::store) fn select_database_time() -> Statement<'static> {
+    Statement::new(&SELECT_NOW, [])
+}
+
+/// Reads the result of [`select_database_time`].
+pub(in crate::store) fn parse_database_time(row: &Row) -> Result<SystemTime, StoreError> {
+    Ok(UNIX_EPOCH + Duration::from_micros(row.unsigned("micros")?))
+}
+
 #[derive(Debug)]
 enum PooledConnection {
     MySql(PoolConnection<MySql>, Connections),
@@ -214,8 +224,7 @@ impl Session {
 
     /// The current time on the database's clock.
     pub(in crate::store) async fn database_time(&mut self) -> Result<SystemTime, StoreError> {
-        let row = self.fetch_one(Statement::new(&SELECT_NOW, [])).await?;
-        Ok(UNIX_EPOCH + Duration::from_micros(row.unsigned("micros")?))
+        parse_database_time(&self.fetch_one(select_database_time()).await?)
     }
 
     /// Runs raw SQL outside a transaction, and returns all its rows. The SQL is not prepared, so it

@@ -43,6 +43,22 @@ macro_rules! lock_rows_by {
 const SELECT_ORDER_ROWS_FOR_SHARE: Sql = lock_rows_by!("order_id", "PRIMARY");
 const SELECT_CUSTOMER_ROWS_FOR_SHARE: Sql = lock_rows_by!("customer", "stock_customer_orders_turn");
 
+/// Like [`SELECT_ORDER_ROWS_FOR_SHARE`], but only for the last row of each order. A cart has a
+/// revision for each of its calls, and the next one needs only the last.
+const SELECT_LAST_ORDER_ROWS_FOR_SHARE: Sql = Sql {
+    mysql: concat!("SELECT order_id, position, customer, turn, product_id, most
+        FROM (SELECT order_id AS o, MAX(position) AS p
+            FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
+            STRAIGHT_JOIN stock_customer_orders FORCE INDEX (PRIMARY) ON order_id = ", unhex!(ascii, "wanted"), "
+            GROUP BY o ORDER BY o LIMIT 1000000000) AS seen
+        STRAIGHT_JOIN stock_customer_orders FORCE INDEX (PRIMARY) ON order_id = seen.o AND position = seen.p
+        LOCK IN SHARE MODE"),
+    sqlite: concat!("SELECT order_id, position, customer, turn, product_id, most
+        FROM (SELECT ", unhex!(sqlite, "value ->> 0"), " AS o FROM json_each(?)) AS k
+        CROSS JOIN stock_customer_orders ON order_id = k.o
+            AND position = (SELECT MAX(position) FROM stock_customer_orders WHERE order_id = k.o)"),
+};
+
 const INSERT_CUSTOMER_ROWS: Sql = Sql {
     mysql: "INSERT INTO stock_customer_orders (order_id, position, customer, turn, product_id, most) VALUES ?",
     sqlite: "INSERT INTO stock_customer_orders (order_id, position, customer, turn, product_id, most)
@@ -87,7 +103,8 @@ impl<'a> CustomerRowSearch<'a> {
         }
     }
 
-    /// The statement for the revisions of the carts that the requests replace, if there are any.
+    /// The statement for the last revision of each cart that the requests replace, if there are
+    /// any.
     pub(super) fn select_cart_revisions(&self) -> Option<Statement<'static>> {
         let orders = self
             .requests
@@ -97,7 +114,7 @@ impl<'a> CustomerRowSearch<'a> {
         let names = BTreeSet::from_iter(replaced.map(|order| order.order_id.cart_revisions_id()));
         let rows = names.iter().map(|name| [Hex(name.as_str())]);
         (!names.is_empty())
-            .then(|| Statement::new(&SELECT_ORDER_ROWS_FOR_SHARE, []).bind_rows_as_json(rows))
+            .then(|| Statement::new(&SELECT_LAST_ORDER_ROWS_FOR_SHARE, []).bind_rows_as_json(rows))
     }
 
     pub(super) fn statements(&self) -> Vec<Statement<'static>> {

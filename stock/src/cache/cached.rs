@@ -210,11 +210,7 @@ impl Cached {
                     self.note_version_seen_by_caller(record.key, record.version);
                 }
             }
-            Ok(answer) => {
-                for record in &answer.records {
-                    self.cache_committed(*record, stamp);
-                }
-            }
+            Ok(answer) => self.cache_if_changed(&answer.records, stamp),
             Err(JobError::Rejected {
                 rejection: Rejection::NotFound { .. } | Rejection::Conflict { .. },
                 ..
@@ -248,11 +244,11 @@ impl Cached {
         self.shared.single_flight.stop_sharing(record.key);
     }
 
-    /// Caches the records that came with a rejection, so that a read after "sold out" does not show
-    /// available units.
+    /// Caches the records that came with a response. That includes a rejection, so that a read
+    /// after "sold out" does not show available units.
     ///
-    /// Records that the cache already has are skipped, so that requests for a sold-out item cause
-    /// no writes to Redis.
+    /// Records that the cache already has are skipped, so that requests for a sold-out item and the
+    /// unchanged lines of a cart cause no writes to Redis.
     fn cache_if_changed(&self, records: &[StockRecord], stamp: ReadStamp) {
         for record in records {
             if self.shared.local.get(record.key) != Some(*record) {

@@ -28,6 +28,7 @@ mod order_status;
 mod order_totals;
 mod reads;
 mod requests;
+mod short_line;
 mod skus;
 mod variants;
 #[cfg(feature = "service")]
@@ -54,6 +55,7 @@ pub use self::order::{LockOrder, MoveOrder, Order};
 pub use self::order_status::{LineStatus, OrderStatus};
 pub use self::order_totals::OrderTotals;
 pub use self::requests::EarlierAnswer;
+pub use self::short_line::ShortLine;
 
 use self::feed::Feed;
 use self::health::HealthCache;

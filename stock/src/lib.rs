@@ -140,7 +140,7 @@ pub use self::{
     inventory::{
         Adjustment, Basket, Call, ChangePage, Created, EarlierAnswer, Error, Inventory,
         InventoryBuilder, Line, LineStatus, LockOrder, MAX_NEW_RECORDS, MoveOrder, NewRecord,
-        Order, OrderStatus, OrderTotals, RecordName, Selection,
+        Order, OrderStatus, OrderTotals, RecordName, Selection, ShortLine,
     },
     redis_address::RedisAddress,
     settings::RepositoryKind,

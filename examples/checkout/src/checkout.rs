@@ -15,7 +15,7 @@ const CART_HOLD_SECONDS: u32 = 15 * 60;
 /// How long a cart is held while its payment is pending, in seconds.
 const PENDING_HOLD_SECONDS: u32 = 7 * 24 * 60 * 60;
 
-/// A SKU and a quantity for each line.
+/// A SKU and a quantity for each line. Each SKU has one line.
 pub(crate) type Cart = [(String, u64)];
 
 pub(crate) type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
@@ -30,11 +30,18 @@ pub(crate) struct Checkout {
 #[derive(Debug, PartialEq)]
 pub(crate) enum Held {
     Yes,
-    /// Too few units of `sku` are available, so the order keeps its previous cart.
-    OnlyLeft {
-        sku: String,
-        available: u64,
-    },
+    /// Some items lack units, so the order keeps its previous cart. The list has the SKU of each,
+    /// and how many units it can have.
+    OnlyLeft(Vec<(String, u64)>),
+}
+
+/// Returns the cart to offer the customer after [`Held::OnlyLeft`].
+pub(crate) fn reduced(cart: &Cart, only_left: &Cart) -> Vec<(String, u64)> {
+    let offer = |wanted: &str| only_left.iter().find(|(sku, _)| sku == wanted);
+    let lines = cart
+        .iter()
+        .map(|line| offer(line.0.as_str()).unwrap_or(line));
+    lines.filter(|(_, units)| *units > 0).cloned().collect()
 }
 
 /// What the shop has to do about a payment.
@@ -222,16 +229,16 @@ fn stocked_lines(cart: &Cart) -> Vec<Value> {
 
 /// Reads the response to a request that locks units.
 fn parse_lock_response(status: u16, response: &Value) -> Result<Held> {
-    match (
-        status,
-        response["sku"].as_str(),
-        response["available"].as_u64(),
-    ) {
-        (200, _, _) => Ok(Held::Yes),
-        (409, Some(sku), Some(available)) => Ok(Held::OnlyLeft {
-            sku: sku.to_owned(),
-            available,
-        }),
+    let only_left = |line: &Value| {
+        let sku = line["sku"].as_str()?.to_owned();
+        Some((sku, line["available"].as_u64()?))
+    };
+    // An order's `/lock` lists all its short lines. A basket names only its first one.
+    let short = response["short"].as_array();
+    let short = short.map_or(std::slice::from_ref(response), Vec::as_slice);
+    match (status, short.iter().map(only_left).collect()) {
+        (200, _) => Ok(Held::Yes),
+        (409, Some(lines)) => Ok(Held::OnlyLeft(lines)),
         _ => Err(response.to_string().into()),
     }
 }

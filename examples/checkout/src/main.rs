@@ -1,5 +1,5 @@
-//! A customer changes a cart and pays by bank transfer. One shirt is refunded, and then the rest.
-//! Needs a running `stock serve` with `stock/sample.csv`.
+//! A customer asks for too much, changes the cart, and pays by bank transfer. One shirt is
+//! refunded, and then the rest. Needs a running `stock serve` with `stock/sample.csv`.
 //!
 //! `cargo run -p checkout -- [URL]`
 
@@ -7,7 +7,7 @@ mod checkout;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use checkout::{Checkout, Refund, Result};
+use checkout::{Checkout, Held, Refund, Result, reduced};
 
 fn main() -> Result<()> {
     let url = std::env::args().nth(1);
@@ -21,10 +21,14 @@ fn main() -> Result<()> {
         .to_string();
     let shirts = |quantity| [("TEE-M".to_owned(), quantity)];
 
-    for (revision, quantity) in [(1, 1), (2, 99), (3, 2)] {
-        let held = shop.set_cart(order, revision, &shirts(quantity))?;
-        println!("a cart of {quantity}: {held:?}");
+    let wishes = [("TEE-M".to_owned(), 99), ("POSTER".to_owned(), 5)];
+    if let Held::OnlyLeft(only_left) = shop.set_cart(order, 1, &wishes)? {
+        println!("too few units are left: {only_left:?}");
+        let held = shop.set_cart(order, 2, &reduced(&wishes, &only_left))?;
+        println!("a cart of those units: {held:?}");
     }
+    let held = shop.set_cart(order, 3, &shirts(2))?;
+    println!("a cart of two shirts: {held:?}");
     println!(
         "a pending payment: {:?}",
         shop.pending(order, 4, &shirts(2))?

@@ -23,7 +23,8 @@ pub struct LogEntry {
     pub key: StockKey,
     /// The request that made the change.
     pub request_id: RequestId,
-    /// The index of the change in its request, from 0.
+    /// The index of the change in its request, from 0. A cart leaves out the positions of its
+    /// unchanged lines, but never the first.
     pub position: u32,
     /// The order, if the request named one.
     pub order_id: Option<OrderId>,

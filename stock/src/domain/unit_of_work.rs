@@ -9,6 +9,8 @@ mod lines;
 mod losses;
 pub(crate) mod rejection;
 mod replace;
+mod replay;
+pub(crate) mod short_lines;
 mod state;
 mod whole_order;
 pub(crate) mod work;
@@ -25,7 +27,8 @@ use crate::domain::request::RequestId;
 pub struct Answer {
     /// Its id.
     pub request_id: RequestId,
-    /// The record after each change, in the order of the changes.
+    /// The record after each change, in the order of the changes. If a cart is
+    /// [replayed](Self::replayed), its unchanged lines can have their current records instead.
     pub records: Vec<StockRecord>,
     /// Whether the request had been applied before.
     pub replayed: bool,

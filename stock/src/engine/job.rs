@@ -8,6 +8,7 @@ use super::waits::Waits;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{OrderId, Request, ResidentAccess};
+use crate::domain::unit_of_work::short_lines::LineShortage;
 use crate::domain::unit_of_work::{Answer, Rejection, RejectionWithLine};
 use crate::store::conflict::ConflictCause;
 
@@ -80,6 +81,8 @@ pub enum JobError {
         rejection: Rejection,
         /// The index of the rejected change, if a single change has caused the rejection.
         line: Option<usize>,
+        /// If that change is a short line of an order's lock: the later lines that are short too.
+        further_shortages: Box<[LineShortage]>,
         /// The committed records of the job, at least as new as the rejection. Empty if they are
         /// not known.
         records: Vec<StockRecord>,
@@ -107,6 +110,7 @@ impl JobError {
             rejection => Self::Rejected {
                 rejection,
                 line: rejected.line,
+                further_shortages: rejected.further_shortages,
                 records,
             },
         }

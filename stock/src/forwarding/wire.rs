@@ -1,7 +1,7 @@
 //! The messages between instances, as JSON: a list of jobs, and a list with a reply to each.
 //!
 //! NOTE: different versions exchange these messages during an upgrade, so any change to these types
-//! needs a new version in the paths, except for an optional field that a writer may ignore.
+//! needs a new version in the paths, except for an optional field that its receiver may ignore.
 
 mod request;
 #[cfg(test)]
@@ -17,6 +17,7 @@ use crate::domain::levels::{LevelsError, StockLevels};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::Request;
+use crate::domain::unit_of_work::short_lines::LineShortage;
 use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::engine::{JobError, JobResult};
 
@@ -65,6 +66,8 @@ pub(super) enum Reply {
         shortage: Shortage,
         line: Option<usize>,
         records: Vec<WireRecord>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        further: Vec<WireLineShortage>,
     },
     /// The request for a whole order must lock these rows too.
     NeedsRows(Vec<WireKey>),
@@ -103,6 +106,9 @@ pub(super) enum Shortage {
 /// A record's id, product id, key, units (available, locked, reserved), and version.
 pub(super) type WireRecord = (u64, u64, WireKey, [u64; 3], u64);
 
+/// A short line's index, its record, and the units that it can have.
+pub(super) type WireLineShortage = (usize, WireKey, u64);
+
 impl From<JobResult> for Reply {
     fn from(result: JobResult) -> Self {
         match result {
@@ -118,12 +124,14 @@ impl From<JobResult> for Reply {
             Err(JobError::Rejected {
                 rejection: Rejection::NotAllowed { key, reason },
                 line,
+                further_shortages,
                 records,
             }) => Shortage::of(&reason).map_or(Self::Returned, |shortage| Self::Short {
                 key: encode_key(key),
                 shortage,
                 line,
                 records: records.iter().map(encode_record).collect(),
+                further: further_shortages.iter().map(encode_line_shortage).collect(),
             }),
             Err(JobError::NeedsRows { keys, .. }) => {
                 Self::NeedsRows(keys.into_iter().map(encode_key).collect())
@@ -164,9 +172,14 @@ impl Reply {
                 shortage,
                 line,
                 records,
+                further,
             } => Some(Err(JobError::Rejected {
                 rejection: Rejection::not_allowed(decode_key(short)?, shortage.into_reason()?),
                 line,
+                further_shortages: further
+                    .into_iter()
+                    .map(decode_line_shortage)
+                    .collect::<Option<_>>()?,
                 records: parsed(records)?,
             })),
             Self::NeedsRows(keys) => Some(Err(JobError::NeedsRows {
@@ -258,6 +271,18 @@ fn decode_lost_line((key, quantity): (WireKey, Option<u64>)) -> Option<ExpiredLi
     Some(ExpiredLine {
         key: decode_key(key)?,
         quantity,
+    })
+}
+
+fn encode_line_shortage(short: &LineShortage) -> WireLineShortage {
+    (short.index, encode_key(short.key), short.available)
+}
+
+fn decode_line_shortage((index, key, available): WireLineShortage) -> Option<LineShortage> {
+    Some(LineShortage {
+        index,
+        key: decode_key(key)?,
+        available,
     })
 }
 

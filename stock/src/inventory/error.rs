@@ -1,9 +1,11 @@
 //! The one error type of [`Inventory`](super::Inventory).
 
+use std::collections::HashMap;
 use std::fmt;
 use std::time::Duration;
 
 use super::order_totals::OrderTotals;
+use super::short_line::ShortLine;
 use crate::domain::code::Code;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::{Id, InvalidId, InvalidQuantity, StockKey};
@@ -36,6 +38,7 @@ pub struct Error {
     /// Text to append to the message, such as what happened to the order's units.
     explanation: Option<Box<str>>,
     order: Option<Box<OrderTotals>>,
+    short: Box<[ShortLine]>,
 }
 
 /// The cause of an [`Error`].
@@ -250,6 +253,55 @@ impl Error {
         }
     }
 
+    /// Every line that lacks units, if an order's [lock](super::Order::lock) has failed with
+    /// `insufficient_stock`, and otherwise none. The first is the error's own [line](Self::line).
+    /// The list ends before a line that fails for another reason, such as a missing record.
+    ///
+    /// # Examples
+    ///
+    /// Give each short line what it can have, and drop those that can have nothing. That cart has
+    /// enough stock, unless another buyer is faster.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let folder = tempfile::tempdir()?;
+    /// # let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    /// # let inventory = stock::Inventory::builder(&url).open().await?;
+    /// inventory.create_all([("TEE-M", 2), ("MUG", 5), ("CAP", 0)]).await?;
+    /// let order = inventory.order("42");
+    ///
+    /// let mut cart = vec![("TEE-M", 3), ("MUG", 1), ("CAP", 1)];
+    /// let error = order.lock(&cart).replace().await.unwrap_err();
+    /// for short in error.short() {
+    ///     cart[short.line - 1].1 = short.available;
+    /// }
+    /// cart.retain(|(_, quantity)| *quantity > 0);
+    /// assert_eq!(cart, [("TEE-M", 2), ("MUG", 1)]);
+    /// order.lock(&cart).replace().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn short(&self) -> &[ShortLine] {
+        &self.short
+    }
+
+    pub(super) fn with_short_lines(mut self, lines: Vec<ShortLine>) -> Self {
+        self.short = lines.into();
+        self
+    }
+
+    /// Adds the SKUs of the error's record and of its short lines.
+    pub(super) fn with_skus(mut self, skus: &HashMap<Id, Sku>) -> Self {
+        let sku_of = |key: StockKey| skus.get(&key.variant_id).cloned();
+        self.sku = self.key().and_then(sku_of);
+        for short in &mut self.short {
+            short.sku = sku_of(short.key);
+        }
+        self
+    }
+
     pub(super) fn with_totals(mut self, totals: OrderTotals) -> Self {
         self.order = Some(Box::new(totals));
         self
@@ -364,6 +416,7 @@ impl From<ErrorKind> for Error {
             sku: None,
             explanation: None,
             order: None,
+            short: Box::default(),
         }
     }
 }

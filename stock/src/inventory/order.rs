@@ -6,6 +6,7 @@ use super::Inventory;
 use super::call::{Call, CallOptions, round_up_to_seconds};
 use super::error::Error;
 use super::line::Line;
+use super::short_line::ShortLine;
 use crate::domain::code::Code;
 use crate::domain::note::Note;
 use crate::domain::request::{
@@ -115,6 +116,10 @@ impl Inventory {
         let is_lock = !request.derives_changes_from_holds();
         let error = match run_order(self.repository(), request).await {
             Ok(answer) => return Ok(answer),
+            Err(job_error) if is_lock => {
+                let short = ShortLine::all_of(&job_error);
+                Error::from_job_error(job_error, &keys).with_short_lines(short)
+            }
             Err(job_error) => Error::from_job_error(job_error, &keys),
         };
         let error = self.add_sku(error).await;
@@ -151,6 +156,8 @@ impl Inventory {
 impl<'a> Order<'a> {
     /// The order was placed: locks these lines, in addition to what it holds. For a cart that can
     /// change, add [`replace`](Call::replace). A line is a pair of SKU and quantity, or a [`Line`].
+    ///
+    /// If units are lacking, the error names [every short line](Error::short).
     ///
     /// # Examples
     ///
@@ -360,7 +367,8 @@ impl Call<'_, LockOrder> {
     /// Units that the order holds already stay its own, even if the item is sold out. Paid units
     /// are not touched. All lines get the new expiry, and units that expired earlier are given up.
     /// The response has a record for each line, and then one for each record that has left the
-    /// cart.
+    /// cart. Apart from the first line, only changes are logged, so the record of an unchanged line
+    /// keeps its version.
     pub fn replace(mut self) -> Self {
         self.action.replace = true;
         self

@@ -23,7 +23,8 @@ const MAX_WAREHOUSES_IN_HINT: usize = 10;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct EarlierAnswer {
-    /// The record after each change, as it was then.
+    /// The record after each change, as it was then. A cart has records only for its first line
+    /// and for what it has changed.
     pub records: Vec<WithSku<StockRecord>>,
     /// What the orders of the request hold of these records now.
     pub holds: Vec<WithSku<Hold>>,

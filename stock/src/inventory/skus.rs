@@ -274,13 +274,14 @@ impl Inventory {
         found
     }
 
-    /// Adds the current SKU of its record to an error.
+    /// Adds the current SKUs of its record and of its short lines to an error.
     pub(super) async fn add_sku(&self, error: Error) -> Error {
         let Some(key) = error.key() else {
             return error;
         };
-        let skus = self.skus_for_response(&[key.variant_id]).await;
-        error.with_named_sku(skus.get(&key.variant_id).map(Sku::as_str))
+        let further = error.short().iter().skip(1).map(|short| short.key);
+        let variant_ids = Vec::from_iter(further.chain([key]).map(|key| key.variant_id));
+        error.with_skus(&self.skus_for_response(&variant_ids).await)
     }
 
     /// Pairs each element with the SKU of its record.

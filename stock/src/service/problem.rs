@@ -17,7 +17,7 @@ use crate::domain::operation::{Id, StockKey};
 use crate::domain::request::{InvalidRequest, RequestId};
 use crate::domain::sku::Sku;
 use crate::error_chain::chain;
-use crate::inventory::{Error, ErrorKind, OrderTotals};
+use crate::inventory::{Error, ErrorKind, OrderTotals, ShortLine};
 
 /// The media type of problems.
 pub(super) const MEDIA_TYPE: &str = "application/problem+json";
@@ -84,6 +84,44 @@ pub(super) struct ProblemBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     order: Option<Totals>,
+    /// With `insufficient_stock` from an order's `/lock`: every line that lacks units, up to the
+    /// first line that fails for another reason.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    short: Vec<Short>,
+}
+
+/// A line that asks for more units than it can have.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = ShortLine)]
+struct Short {
+    /// The request line, counting from 1.
+    #[schema(minimum = 1)]
+    line: usize,
+    /// Absent if the variant has no SKU.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    sku: Option<String>,
+    #[schema(maximum = 9_223_372_036_854_775_807_u64)]
+    variant_id: u64,
+    /// For a line with several warehouses, the first one that has the item.
+    #[schema(maximum = 9_223_372_036_854_775_807_u64)]
+    warehouse_id: u64,
+    /// The largest quantity that the line can have. With `replace`, this includes the units that
+    /// the order already holds for it.
+    available: u64,
+}
+
+impl From<&ShortLine> for Short {
+    fn from(short: &ShortLine) -> Self {
+        Self {
+            line: short.line,
+            sku: short.sku.as_ref().map(Sku::to_string),
+            variant_id: short.key.variant_id.get(),
+            warehouse_id: short.key.warehouse_id.get(),
+            available: short.available,
+        }
+    }
 }
 
 /// What happened to all of an order's units. The five totals are null if an older release has
@@ -142,6 +180,7 @@ impl Problem {
             record: None,
             available: None,
             order: None,
+            short: Vec::new(),
         };
         Self {
             body: Box::new(body),
@@ -275,6 +314,7 @@ impl From<Error> for Problem {
         body.record = error.record().map(Record::from);
         body.available = error.available();
         body.order = error.order().map(Totals::from);
+        body.short = error.short().iter().map(Short::from).collect();
         problem
     }
 }

@@ -38,8 +38,8 @@ macro_rules! transcripts {
 
 transcripts! {
     http: [
-        baskets, customers, expired_orders, feed, holds, late_payments, open_orders, operations,
-        orders, records, retries, skus, warehouses,
+        baskets, carts, customers, expired_orders, feed, holds, late_payments, open_orders,
+        operations, orders, records, retries, short_lines, skus, warehouses,
     ] on {
         standalone: [row_lock = Sqlite + RowLock, redlock = Sqlite + Redlock],
         #[cfg(feature = "server-tests")]

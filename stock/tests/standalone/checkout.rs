@@ -15,7 +15,7 @@ use ureq::middleware::MiddlewareNext;
 
 use self::payments::{Charge, Notice};
 use crate::support::backends::Backend;
-use crate::support::checkout::{Checkout, Held, Payment};
+use crate::support::checkout::{Checkout, Held, Payment, reduced};
 use crate::support::program::Service;
 use crate::support::service::Client;
 
@@ -93,6 +93,25 @@ async fn the_checkout_example_reserves_exactly_the_paid_and_unrefunded_units() {
         "sold out",
     ];
     assert_eq!(Vec::from_iter(day.seen), cases);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_checkout_example_reduces_a_cart_to_one_that_can_be_held() {
+    let day = Day::start(1).await;
+    let cart_of = |lines: &[(&str, u64)]| -> Cart {
+        let line = |&(sku, units): &(&str, u64)| (sku.to_owned(), units);
+        lines.iter().map(line).collect()
+    };
+    let set = |order, revision, cart: &Cart| {
+        block_in_place(|| day.shop.set_cart(order, revision, cart)).unwrap()
+    };
+    assert_eq!(set("1", 1, &cart_of(&[("C", STOCK)])), Held::Yes);
+    let cart = cart_of(&[("C", 1), (GIFT_CARD, 1), ("B", 2), ("A", STOCK + 1)]);
+    let only_left = cart_of(&[("A", STOCK), ("C", 0)]);
+    let offer = reduced(&cart, &only_left);
+    assert_eq!(set("0", 1, &cart), Held::OnlyLeft(only_left));
+    assert_eq!(offer, cart_of(&[(GIFT_CARD, 1), ("B", 2), ("A", STOCK)]));
+    assert_eq!(set("0", 2, &offer), Held::Yes);
 }
 
 /// The order has expired units that the payment has not taken, so `/extend` gets `hold_expired`.
@@ -209,8 +228,10 @@ impl Day {
         let held = block_in_place(|| self.shop.set_cart(&id.to_string(), order.revision, &cart));
         let expected = match held.unwrap() {
             Held::Yes => stocked(&cart),
-            Held::OnlyLeft { sku, available } => {
-                assert!(cart.iter().any(|line| line.0 == sku && available < line.1));
+            Held::OnlyLeft(only_left) => {
+                for (sku, available) in only_left {
+                    assert!(cart.iter().any(|line| line.0 == sku && available < line.1));
+                }
                 self.seen.insert("sold out");
                 return assert_eq!(self.units(id, "locked").await, before);
             }

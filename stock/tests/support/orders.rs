@@ -44,6 +44,12 @@ impl Step {
         self
     }
 
+    /// Makes a lock replace what its order has locked.
+    pub(crate) fn replace(mut self) -> Self {
+        self.kind = OrderKind::Replace { customer: None };
+        self
+    }
+
     /// Gives a lock its customer.
     pub(crate) fn customer(mut self, customer: &str) -> Self {
         let customer = Some(Customer::new(customer).expect("valid"));

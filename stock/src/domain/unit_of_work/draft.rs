@@ -7,7 +7,7 @@ use super::changed::Changed;
 use super::rejection::Rejection;
 use super::state::{HoldKey, State, TrackedHold};
 use crate::domain::customer::CustomerRow;
-use crate::domain::hold::RejectionReason;
+use crate::domain::hold::{Hold, RejectionReason};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::LogEntry;
 use crate::domain::operation::{Id, StockKey};
@@ -37,7 +37,8 @@ pub(super) struct Edits {
 pub(super) struct AppliedChange {
     /// The index of the request's change or line that led to this change.
     pub(super) line: usize,
-    pub(super) entry: LogEntry,
+    /// `None` for an unchanged line of a cart, which is not logged.
+    pub(super) entry: Option<LogEntry>,
     /// The record after the change.
     pub(super) record: StockRecord,
 }
@@ -60,23 +61,53 @@ impl<'a> Draft<'a> {
             _ => self.compute_change(change)?,
         };
         let record = row.record;
-        if let Some(hold) = hold {
-            let before = self.holds_of_variant(&hold.order_id, record.key.variant_id);
-            let mut after = HoldRow::after_change(&before, hold, record.product_id, change);
-            after.is_placed |= self.may_be_whole_order_lock();
-            self.put_hold(after);
-        }
+        self.put_changed_hold(hold, record.product_id, change);
         self.edits.rows.insert(record.key, row);
-        let entry = LogEntry {
+        let entry = Some(LogEntry {
             note: change.note_with_fingerprint(self.fingerprint.as_deref()),
             ..entry
-        };
+        });
         self.edits.applied.push(AppliedChange {
             line,
             entry,
             record,
         });
         Ok(record.key)
+    }
+
+    /// Like [`apply`](Self::apply), for a change that only sets a hold's expiry. The record keeps
+    /// its row and its version, and the change takes a position without getting a log entry.
+    ///
+    /// NOTE: the hold is written even if it stays the same. On a database cluster, only that write
+    /// makes this request conflict with a payment on another node.
+    pub(super) fn apply_without_entry(
+        &mut self,
+        line: usize,
+        change: &Change,
+    ) -> Result<StockKey, Rejection> {
+        debug_assert!(change.only_sets_expiry(), "{change:?} must be logged");
+        let Changed { row, hold, .. } = self.compute_change(change)?;
+        let record = StockRecord {
+            version: row.record.version - 1,
+            ..row.record
+        };
+        self.put_changed_hold(hold, record.product_id, change);
+        self.edits.applied.push(AppliedChange {
+            line,
+            entry: None,
+            record,
+        });
+        Ok(record.key)
+    }
+
+    /// Stores the hold that `change` has left, if there is one, with its new totals.
+    fn put_changed_hold(&mut self, hold: Option<Hold>, product_id: Id, change: &Change) {
+        if let Some(hold) = hold {
+            let before = self.holds_of_variant(&hold.order_id, hold.key.variant_id);
+            let mut after = HoldRow::after_change(&before, hold, product_id, change);
+            after.is_placed |= self.may_be_whole_order_lock();
+            self.put_hold(after);
+        }
     }
 
     /// Whether the request may be the lock of a whole order. Any request from the Redis stream of

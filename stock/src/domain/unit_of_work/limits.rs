@@ -6,7 +6,7 @@ use super::draft::{AppliedChange, Draft};
 use super::rejection::{Rejection, RejectionWithLine};
 use crate::domain::customer::{CustomerRow, LimitCheck};
 use crate::domain::hold::RejectionReason;
-use crate::domain::operation::{Id, Operation};
+use crate::domain::operation::{Id, Operation, Quantity};
 use crate::domain::request::{Customer, OrderId, OrderKind, WholeOrder};
 
 /// Maps a product's id to its purchase limit.
@@ -135,22 +135,26 @@ impl Draft<'_> {
                 rejection =
                     Some(Rejection::not_allowed(lock.record.key, reason).at_line(lock.line));
             }
-            let line = self.request.changes.get(lock.line);
-            let quantity = line.map_or(lock.entry.quantity, |line| line.quantity);
-            *units = units.saturating_sub(quantity.get());
+            let asked = self
+                .request
+                .changes
+                .get(lock.line)
+                .map(|line| line.quantity);
+            let quantity = asked.or_else(|| Some(lock.entry.as_ref()?.quantity));
+            *units = units.saturating_sub(quantity.map_or(0, Quantity::get));
         }
         rejection.map_or(Ok(()), Err)
     }
 
     /// The changes that have locked units. In a replacement, every line counts as a lock, even if
-    /// the order already held its units.
+    /// the order already held its units and the line is not logged.
     fn applied_locks(&self) -> impl DoubleEndedIterator<Item = &AppliedChange> {
         self.edits.applied.iter().filter(|applied| {
             if let Some(OrderKind::Replace { .. }) = self.request.order_kind() {
                 return applied.line < self.request.changes.len();
             }
-            let change = &applied.entry;
-            change.action == Operation::Lock && change.quantity.get() > 0
+            let entry = applied.entry.as_ref();
+            entry.is_some_and(|entry| entry.action == Operation::Lock && entry.quantity.get() > 0)
         })
     }
 }

@@ -1,5 +1,6 @@
 //! Why a request was not applied.
 
+use super::short_lines::LineShortage;
 use crate::domain::code::Code;
 use crate::domain::hold::RejectionReason;
 use crate::domain::operation::StockKey;
@@ -90,21 +91,26 @@ pub struct RejectionWithLine {
     pub rejection: Rejection,
     /// The index of the change in its request. `None` if the rejection concerns the whole request.
     pub(crate) line: Option<usize>,
+    /// If that change is a short line of an order's lock: the later lines that are short too.
+    pub(crate) further_shortages: Box<[LineShortage]>,
 }
 
 impl Rejection {
     /// Attributes the rejection to the change at this index.
     pub(crate) fn at_line(self, line: usize) -> RejectionWithLine {
         RejectionWithLine {
-            rejection: self,
             line: Some(line),
+            ..self.into()
         }
     }
 }
 
 impl From<Rejection> for RejectionWithLine {
     fn from(rejection: Rejection) -> Self {
-        let line = None;
-        Self { rejection, line }
+        Self {
+            rejection,
+            line: None,
+            further_shortages: Box::default(),
+        }
     }
 }

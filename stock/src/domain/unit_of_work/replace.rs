@@ -3,12 +3,16 @@
 //! Both log only the difference. A cart that goes from three shirts to two has one entry, an
 //! `unlock` of one shirt. So the two other shirts never become available, and the order's totals
 //! count one cancelled unit.
+//!
+//! An unchanged line only renews its hold. The first line is logged even then, as a `lock` of zero
+//! units, because retries are recognized by the request id in the log.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::draft::Draft;
 use super::rejection::{Rejection, RejectionWithLine};
+use super::short_lines::lock_each_line;
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::{Expiry, HoldState, RejectionReason};
 use crate::domain::hold_row::HoldRow;
@@ -40,8 +44,8 @@ impl WholeOrder {
 
 impl Draft<'_> {
     /// Replaces everything that the order has locked with the lines of the request. The log gets
-    /// one entry for each line, in their order, and then one for each record that has units left
-    /// over.
+    /// one entry for the first line and for each changed one, with the line's index as its
+    /// position, and then one for each record that has units left over.
     pub(super) fn replace_cart(&mut self, order: &WholeOrder) -> Result<(), RejectionWithLine> {
         let lines = &self.request.changes;
         self.give_up_expired_units(order)?;
@@ -49,25 +53,29 @@ impl Draft<'_> {
         let mut spare = UnassignedLockedUnits::from_iter(
             holds.iter().map(|row| (row.hold.key, row.hold.held.locked)),
         );
-        let claims = assign_spare_units(lines, &mut spare);
+        let mut claims = assign_spare_units(lines, &mut spare);
         let last_lines: BTreeMap<Id, usize> = lines
             .iter()
             .map(|line| line.key.variant_id)
             .zip(0..)
             .collect();
 
-        for (index, (line, (claimed_key, claimed))) in lines.iter().zip(claims).enumerate() {
-            *spare.entry(claimed_key).or_default() += claimed;
+        lock_each_line(lines, |index, line| {
+            let (claimed_key, claimed) = &mut claims[index];
+            *spare.entry(*claimed_key).or_default() += std::mem::take(claimed);
             let is_last = last_lines[&line.key.variant_id] == index;
-            let placed = self
-                .choose_record_and_change(line, &mut spare, is_last)
-                .and_then(|change| self.apply(index, &change));
-            let key = placed.map_err(|rejection| rejection.at_line(index))?;
+            let change = self.choose_record_and_change(line, &mut spare, is_last)?;
+            let key = if index > 0 && change.only_sets_expiry() {
+                self.apply_without_entry(index, &change)?
+            } else {
+                self.apply(index, &change)?
+            };
             if let Some(mut row) = self.hold(&order.order_id, key).cloned() {
                 row.hold.expiry = line.expires_in.map_or(Expiry::Never, Expiry::In);
                 self.put_hold(row);
             }
-        }
+            Ok(())
+        })?;
         if let Some(line) = lines.first() {
             for (key, units) in spare.into_iter().filter(|(_, units)| *units > 0) {
                 self.apply(

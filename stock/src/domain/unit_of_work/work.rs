@@ -8,8 +8,9 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use super::draft::{Draft, Edits};
-use super::invariants;
+use super::short_lines::lock_each_line;
 use super::state::{State, TrackedHold, TrackedRow};
+use super::{invariants, replay};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::RejectionReason;
 use crate::domain::hold_row::HoldRow;
@@ -85,16 +86,17 @@ impl UnitOfWork {
         let replayed = known.is_some();
         let (entries, records) = match known {
             Some(entries) => {
-                let records =
-                    self.rebuild_records_from_log(request, &self.entries[entries.clone()])?;
+                let logged = &self.entries[entries.clone()];
+                let records = replay::rebuild_records(&self.state, request, logged)?;
                 (entries, records)
             }
             None => {
                 let applied = self.draft_edits(request)?.merge_into(&mut self.state);
                 let records = applied.iter().map(|applied| applied.record).collect();
-                let entries = self.entries.len()..self.entries.len() + applied.len();
+                let first = self.entries.len();
                 self.entries
-                    .extend(applied.into_iter().map(|applied| applied.entry));
+                    .extend(applied.into_iter().filter_map(|applied| applied.entry));
+                let entries = first..self.entries.len();
                 self.entries_by_request
                     .insert(request_id.clone(), entries.clone());
                 (entries, records)
@@ -188,31 +190,6 @@ impl UnitOfWork {
         };
         Err(Rejection::not_allowed(key, reason))
     }
-
-    /// Rebuilds the records of the original response from the log entries that have this request's
-    /// id.
-    fn rebuild_records_from_log(
-        &self,
-        request: &Request,
-        entries: &[LogEntry],
-    ) -> Result<Vec<StockRecord>, Rejection> {
-        let conflict = || Rejection::Conflict {
-            request_id: request.request_id.clone(),
-        };
-        if !is_retry(request, entries) {
-            return Err(conflict());
-        }
-        let logged = || entries.iter();
-        if let Some(order) = &request.order {
-            order.require_rows_locked(&request.keys(), logged().map(|change| change.key))?;
-        }
-        logged()
-            .map(|change| {
-                let tracked = self.state.rows.get(&change.key).ok_or_else(conflict)?;
-                Ok(change.record_after(tracked.current.record.product_id))
-            })
-            .collect()
-    }
 }
 
 fn apply_all(draft: &mut Draft<'_>, changes: &[Change]) -> Result<(), RejectionWithLine> {
@@ -230,10 +207,13 @@ fn apply_to_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejec
     let customer = draft.resolve_customer(order)?;
     match &order.kind {
         OrderKind::Lock { .. } => {
-            apply_all(draft, &request.changes)?;
+            lock_each_line(&request.changes, |index, line| {
+                draft.apply(index, line).map(drop)
+            })?;
             let lost_lines = draft.lost_lines(order);
-            if let Some(first) = draft.edits.applied.first_mut() {
-                first.entry.lost_lines = lost_lines;
+            let first = draft.edits.applied.first_mut();
+            if let Some(entry) = first.and_then(|first| first.entry.as_mut()) {
+                entry.lost_lines = lost_lines;
             }
             draft.finish_order_lock(order)?;
         }
@@ -262,45 +242,12 @@ fn move_or_extend_all_holds(
     apply_all(draft, &changes)
 }
 
-/// Whether the request is identical to the one that wrote these log entries.
-fn is_retry(request: &Request, entries: &[LogEntry]) -> bool {
-    let fingerprint = request.fingerprint();
-    let order = request.order.as_deref();
-    let Some(order) = order.filter(|order| !matches!(order.kind, OrderKind::Lock { .. })) else {
-        // The request lists its own changes, and the log has one entry for each change. So it is a
-        // retry only if each change matches the entry at the same position.
-        let mut both = entries.iter().zip(&request.changes);
-        return entries.len() == request.changes.len()
-            && both.all(|(entry, change)| entry.matches(change, fingerprint.as_deref()));
-    };
-    // The request acts on an existing order, as a payment does. Do not compare the records and
-    // quantities of the log entries. They depend on what the order held when the first request ran,
-    // and not only on the request.
-    let Some(fingerprint) = fingerprint else {
-        let change = |entry: &LogEntry| order.change_for_hold(entry.key, entry.quantity);
-        return entries
-            .iter()
-            .all(|entry| entry.matches(&change(entry), None));
-    };
-    let is_logged = |fingerprint: String| {
-        let mut asked = entries.iter().map(|entry| entry.note.asked.as_ref());
-        asked.all(|asked| asked.is_some_and(|asked| asked.ends_with(&fingerprint)))
-    };
-    // A second notice of one payment may list its items in another sequence. As a conflict, it
-    // would pass for a second payment, and the shop would refund the only one.
-    let variants = entries.iter().map(|entry| entry.key.variant_id);
-    is_logged(fingerprint)
-        || order
-            .fingerprint_with_lines_sorted_like(variants)
-            .is_some_and(is_logged)
-}
-
 /// Everything that one transaction must write.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Changeset {
     /// Rows that changed.
     pub rows: Vec<RowWrite>,
-    /// One entry for each change, sorted by record and version.
+    /// One entry for each change of a row, sorted by record and version.
     pub entries: Vec<LogEntry>,
     /// Changed and new holds.
     pub holds: Vec<HoldRow>,

@@ -12,7 +12,7 @@ use crate::domain::record::StockRow;
 use crate::domain::request::{
     Change, Customer, ExpiresIn, Movement, OrderId, OrderKind, Portion, RequestId,
 };
-use crate::domain::unit_of_work::UnitOfWork;
+use crate::domain::unit_of_work::{RejectionWithLine, UnitOfWork};
 use crate::store::StoreError;
 use crate::store::conflict::ConflictCause;
 
@@ -260,8 +260,19 @@ fn results() -> Vec<JobResult> {
         Err(JobError::OtherFence(8)),
         Err(Rejection::NotFound { key }.into()),
         Err(lost_commit.into()),
+        Err(JobError::rejected(several_short_lines(key), records)),
     ]);
     results
+}
+
+fn several_short_lines(key: StockKey) -> RejectionWithLine {
+    let [shortage, ..] = shortages();
+    let further = [(2, [3, 0], 0), (4, [1, 2], 1)];
+    let further = further.map(|short| decode_line_shortage(short).unwrap());
+    RejectionWithLine {
+        further_shortages: further.into(),
+        ..Rejection::not_allowed(key, shortage).at_line(1)
+    }
 }
 
 fn shortages() -> [RejectionReason; 4] {

@@ -11,6 +11,7 @@ use super::{Resident, order};
 use crate::domain::code::Code;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, RequestId, ResidentAccess};
+use crate::domain::unit_of_work::short_lines::lock_each_line;
 use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::engine::{Job, JobError, JobResult};
 use crate::error_chain::chain;
@@ -353,21 +354,21 @@ fn records_after_each_change(
     request: &Request,
     rows: &[RedisRecordState],
 ) -> Result<Vec<StockRecord>, JobError> {
-    let mut records: Vec<_> = rows
-        .iter()
-        .filter_map(RedisRecordState::with_pending_locked)
-        .collect();
-    let changes = request.changes.iter().enumerate().map(|(index, change)| {
-        let found = records.binary_search_by_key(&change.key, |record| record.key);
-        let record = &mut records[found.map_err(|_| residence_changed_error())?];
+    let records = rows.iter().map(RedisRecordState::with_pending_locked);
+    let records: Option<Vec<_>> = records.collect();
+    let mut records = records.ok_or_else(residence_changed_error)?;
+    let mut after = Vec::with_capacity(request.changes.len());
+    let locked = lock_each_line(&request.changes, |_, change| {
+        let key = change.key;
+        let found = records.binary_search_by_key(&key, |record| record.key);
+        let record = &mut records[found.map_err(|_| Rejection::Resident { key })?];
         let levels = record.levels.apply(change.operation, change.quantity);
-        record.levels = levels.map_err(|reason| {
-            let rejection = Rejection::not_allowed(change.key, reason);
-            JobError::rejected(rejection.at_line(index), Vec::new())
-        })?;
-        Ok(*record)
+        record.levels = levels.map_err(|reason| Rejection::not_allowed(key, reason))?;
+        after.push(*record);
+        Ok(())
     });
-    changes.collect()
+    locked.map_err(|rejected| JobError::rejected(rejected, Vec::new()))?;
+    Ok(after)
 }
 
 /// Whether the request was checked and rejected, which also proves that no earlier attempt has

@@ -305,6 +305,9 @@ async fn change_records(
 ///
 /// A 404 means that the request has not been applied yet. This does not prove failure, because it
 /// may still be in flight. To be sure, resend the request.
+///
+/// The records come from the log, so a lock with `replace` has them only for its first line and for
+/// what it has changed.
 #[utoipa::path(
     get, path = "/v1/requests/{request_id}", tag = "operations",
     params(("request_id" = String, Path, min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "order-42-lock")),

@@ -97,9 +97,13 @@ async fn read_order(
 /// the order had locked, and the order keeps any units that it already holds for them. Without
 /// `replace`, the lines are locked on top of what the order holds.
 ///
-/// If any line fails, the order keeps its previous cart. An order can hold units of up to 500
-/// records. A line with a `limit` fails with `limit_exceeded` if the customer would end up with
-/// more units of the product than that.
+/// With `replace`, only the first line and the changes are logged. The record of any other line
+/// keeps its version, and a retry shows it as it is at that time.
+///
+/// If any line fails, the order keeps its previous cart. With `insufficient_stock`, `short` names
+/// every line that lacks units. An order can hold units of up to 500 records. A line with a `limit`
+/// fails with `limit_exceeded` if the customer would end up with more units of the product than
+/// that.
 #[utoipa::path(
     post, path = "/v1/orders/{order_id}/lock", tag = "orders", params(OrderPath, IdempotencyKey), request_body = OrderLock,
     responses((status = 200, description = "A record for each line, followed (with `replace`) by one for each item that has left the cart", body = OrderRecords, headers(

@@ -1,4 +1,5 @@
-//! `replace` and `cancel`: simultaneous requests, and the calls of the library.
+//! `replace` and `cancel`: simultaneous requests, the size of the log, and the calls of the
+//! library.
 
 use std::time::{Duration, SystemTime};
 
@@ -6,7 +7,7 @@ use futures_util::future::join_all;
 use macro_rules_attribute::apply;
 use serde_json::{Value, json};
 use stock::internals::store::PruningPage;
-use stock::{Line, NewRecord};
+use stock::{Line, NewRecord, RecordName, ShortLine, Sku};
 
 use super::on_every_database;
 use super::orders::{expire_all, two_instances};
@@ -126,4 +127,69 @@ async fn the_library_replaces_carts_cancels_orders_and_reports_expired_lines(bac
             .await,
         [Some(0)]
     );
+}
+
+#[apply(on_every_database)]
+async fn a_cart_that_grows_to_a_hundred_lines_writes_at_most_two_hundred_entries(
+    backend: &Backend,
+) {
+    let inventory = open(backend).await;
+    let skus = Vec::from_iter((0..100).map(|number| format!("SKU-{number}")));
+    let records = skus.iter().map(|sku| NewRecord::new(sku.as_str(), 5));
+    inventory.create_all(records).await.unwrap();
+    let (order, hour) = (inventory.order("1"), Duration::from_secs(3_600));
+    let began = SystemTime::now();
+    for count in 1..=skus.len() {
+        let lines = skus[..count].iter().map(|sku| (sku.as_str(), 2));
+        let answer = order.lock(lines).replace().expires_in(hour).await.unwrap();
+        let locked = answer.records.iter().map(stock::StockRecord::locked);
+        assert_eq!(Vec::from_iter(locked), vec![2; count]);
+    }
+    let entries = "SELECT COUNT(*) FROM product_stock_logs WHERE order_id = '1'";
+    assert_eq!(backend.run_sql(entries).await, [Some(199)]);
+
+    let lines = order.status().await.unwrap().unwrap().lines;
+    let expires_at = lines[0].expires_at.unwrap();
+    assert!((began + hour..=SystemTime::now() + hour).contains(&expires_at));
+    assert!(lines.iter().all(|line| line.expires_at == Some(expires_at)));
+    assert_eq!(order.reserve().await.unwrap().records.len(), 100);
+}
+
+#[apply(on_every_database)]
+async fn the_librarys_error_names_every_short_line_and_the_offered_cart_succeeds(
+    backend: &Backend,
+) {
+    let inventory = open(backend).await;
+    let [a, b] = ["A", "B"].map(RecordName::sku);
+    let unnamed = RecordName::variant(7).warehouse(2);
+    let records = [(&a, 4), (&b, 5), (&unnamed, 1)];
+    let records = records.map(|(name, units)| NewRecord::new(name.clone(), units));
+    let created = inventory.create_all(records).await.unwrap();
+    let key = |index: usize| created[index].record.key;
+    let order = inventory.order("1");
+    order.lock([("A", 3)]).await.unwrap();
+
+    let mut cart = vec![(a.clone(), 5), (b, 5), (unnamed, 2), (a, 1)];
+    let error = order.lock(cart.clone()).replace().await.unwrap_err();
+    assert_eq!(
+        (error.line(), error.sku(), error.available()),
+        (Some(1), Some("A"), Some(4))
+    );
+    let fields = |short: &ShortLine| (short.line, short.key, short.sku.clone(), short.available);
+    let sku = Sku::new("A").ok();
+    assert_eq!(
+        Vec::from_iter(error.short().iter().map(fields)),
+        [
+            (1, key(0), sku.clone(), 4),
+            (3, key(2), None, 1),
+            (4, key(0), sku, 0)
+        ]
+    );
+
+    for short in error.short() {
+        cart[short.line - 1].1 = short.available;
+    }
+    cart.retain(|(_, units)| *units > 0);
+    let answer = order.lock(cart).replace().await.unwrap();
+    assert!(answer.records.iter().all(|record| record.available() == 0));
 }

@@ -3,9 +3,10 @@
 //!
 //! `ORDER_SEED` sets another seed.
 
+mod locks;
 mod model;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use macro_rules_attribute::apply;
 use rand::rngs::StdRng;
@@ -16,7 +17,8 @@ use stock::StockKey;
 use stock::internals::expiry::HoldExpiry;
 use testkit::eventually;
 
-use self::model::{Key, Line, Model, WAREHOUSES, product_of};
+use self::locks::Lock;
+use self::model::{Entry, Key, Line, Model, WAREHOUSES, product_of};
 use super::on_every_database;
 use super::orders::two_instances;
 use crate::support::backends::Backend;
@@ -35,16 +37,28 @@ const STOCKS: [u64; 2] = [12, 200];
 /// A new order begins after so many steps, and the two before it are still used.
 const STEPS_OF_AN_ORDER: u64 = 20;
 
+/// The fields of a record that the model knows.
+const RECORD_FIELDS: [&str; 5] = [
+    "sku",
+    "warehouse_id",
+    "available_stock",
+    "locked_stock",
+    "reserved_stock",
+];
+
 /// What a run must have met, so that it shows something.
-const CASES: [&str; 15] = [
+const CASES: [&str; 19] = [
     "cancel",
     "cancel without units",
     "cancel: not_found",
     "replace",
+    "replace with unchanged lines",
+    "replace with several short lines",
     "replace: insufficient_stock",
     "replace: limit_exceeded",
     "late payment",
     "lock with expired",
+    "lock with several short lines",
     "lock: limit_exceeded",
     "lock: insufficient_stock",
     "lock: invalid_request",
@@ -52,6 +66,7 @@ const CASES: [&str; 15] = [
     "reserve: hold_expired",
     "return",
     "retry",
+    "retry with unchanged lines",
 ];
 
 #[apply(on_every_database)]
@@ -64,6 +79,7 @@ async fn random_order_requests_on_two_instances_match_a_reference_model(backend:
         random: StdRng::seed_from_u64(seed),
         model: Model::default(),
         step: 0,
+        carts: BTreeMap::new(),
         done: Vec::new(),
         seen: BTreeSet::new(),
     };
@@ -89,8 +105,9 @@ struct Run<'a> {
     random: StdRng,
     model: Model,
     step: u64,
-    /// The path, the body and the response of each request that has succeeded.
-    done: Vec<(String, Value, Value)>,
+    /// The lines that each order has last asked for, or was offered instead.
+    carts: BTreeMap<u64, Vec<Line>>,
+    done: Vec<Done>,
     seen: BTreeSet<String>,
 }
 
@@ -98,10 +115,14 @@ struct Run<'a> {
 /// an error code.
 type Expected = Result<(Model, Vec<(Key, u64)>), &'static str>;
 
-#[derive(PartialEq)]
-enum Lock {
-    Add,
-    Replace,
+/// A request that has succeeded.
+#[derive(Clone)]
+struct Done {
+    path: String,
+    body: Value,
+    response: Value,
+    /// An entry for each record of the response.
+    entries: Vec<Entry>,
 }
 
 impl Run<'_> {
@@ -133,40 +154,6 @@ impl Run<'_> {
             23..25 => self.cancel(order).await,
             _ => self.retry().await,
         }
-    }
-
-    async fn lock(&mut self, order: u64, kind: Lock) {
-        // Customers change with the orders, and most locks name the usual one of their order.
-        let customers = [None, Some("ann"), Some("bob"), Some("eve")];
-        let usual = customers[usize::try_from(order).unwrap() % customers.len()];
-        let other = *customers.choose(&mut self.random).unwrap();
-        let customer = if self.random.random_bool(0.8) {
-            usual
-        } else {
-            other
-        };
-        let mut lines = Vec::new();
-        for _ in 0..self.random.random_range(1..=3) {
-            let limit = self.random.random_range(2..=8 + self.step / 10);
-            let has_limit = customer.is_some() && self.random.random_bool(0.4);
-            lines.push(Line {
-                limit: has_limit.then_some(limit),
-                ..self.any_line()
-            });
-        }
-        // No two locks give their holds the same time.
-        let time = 10_000 + 1_000 * self.step;
-        let body = json!({"customer": customer, "expires_in": time, "lines": self.spelled(&lines), "replace": kind == Lock::Replace});
-        let mut model = self.model.clone();
-        let expected = match kind {
-            Lock::Add => model.lock(order, customer, &lines, time),
-            Lock::Replace => model
-                .replace(order, customer, &lines, time)
-                .map(|()| Vec::new()),
-        };
-        let expected = expected.map(|expired| (model, expired));
-        self.send(&format!("orders/{order}/lock"), body, expected)
-            .await;
     }
 
     async fn cancel(&mut self, order: u64) {
@@ -236,11 +223,25 @@ impl Run<'_> {
     }
 
     async fn retry(&mut self) {
-        let Some((path, body, first)) = self.done.choose(&mut self.random).cloned() else {
+        let Some(done) = self.done.choose(&mut self.random).cloned() else {
             return;
         };
-        let again = self.client().post(&path, body.clone()).await;
-        assert_eq!(again.replayed(), first, "{path} {body}");
+        let (path, body, mut expected) = (done.path, done.body, done.response);
+        let again = self.client().post(&path, body.clone()).await.replayed();
+        for (index, entry) in done.entries.iter().enumerate() {
+            if !entry.is_logged {
+                // An unchanged line shows its current record, in one of its warehouses.
+                let warehouse = &again["records"][index]["warehouse_id"];
+                let has_choice = body["lines"][index]["warehouse_ids"].is_array();
+                assert!(has_choice || *warehouse == entry.key.1, "{body}: {again}");
+                let key = (entry.key.0, warehouse.as_u64().unwrap());
+                let shown = columns(&again["records"], &RECORD_FIELDS).remove(index);
+                assert_eq!(shown, record(key, self.model.levels(key)), "{body}");
+                expected["records"][index] = again["records"][index].clone();
+                self.seen.insert("retry with unchanged lines".to_owned());
+            }
+        }
+        assert_eq!(again, expected, "{path} {body}");
         let mut other = body;
         other["reference"] = json!("another");
         if path != "/v1/operations" {
@@ -250,7 +251,8 @@ impl Run<'_> {
         self.seen.insert("retry".to_owned());
     }
 
-    async fn send(&mut self, route: &str, mut body: Value, expected: Expected) {
+    /// Returns the body of the response.
+    async fn send(&mut self, route: &str, mut body: Value, expected: Expected) -> Value {
         body["request_id"] = json!(format!("step-{}", self.step));
         let path = format!("/v1/{route}");
         let endpoint = route.rsplit('/').next().unwrap();
@@ -266,30 +268,14 @@ impl Run<'_> {
             Err(code) => {
                 assert_eq!(answer.body["code"], code, "{case}");
                 self.seen.insert(format!("{verb}: {code}"));
-                return;
+                return answer.body;
             }
         };
         assert_eq!(answer.status, 200, "{case}");
-        let entries = &model.log[self.model.log.len()..];
-        let records = entries.iter().map(|entry| {
-            let [available, locked, reserved] = entry.levels;
-            json!([
-                format!("V{}", entry.key.0),
-                entry.key.1,
-                available,
-                locked,
-                reserved
-            ])
-        });
-        let fields = [
-            "sku",
-            "warehouse_id",
-            "available_stock",
-            "locked_stock",
-            "reserved_stock",
-        ];
+        let entries = model.log[self.model.log.len()..].to_vec();
+        let records = entries.iter().map(|entry| record(entry.key, entry.levels));
         assert_eq!(
-            columns(&answer.body["records"], &fields),
+            columns(&answer.body["records"], &RECORD_FIELDS),
             Vec::from_iter(records),
             "{case}"
         );
@@ -305,11 +291,20 @@ impl Run<'_> {
         self.seen.insert(match verb {
             "reserve" if entries.iter().any(|it| it.action == "lock") => "late payment".to_owned(),
             "lock" if !expired.is_empty() => "lock with expired".to_owned(),
+            "replace" if entries.iter().any(|entry| !entry.is_logged) => {
+                "replace with unchanged lines".to_owned()
+            }
             "cancel" if entries[0].quantity == 0 => "cancel without units".to_owned(),
             verb => verb.to_owned(),
         });
         self.model = model;
-        self.done.push((path, body, answer.body));
+        self.done.push(Done {
+            path,
+            body,
+            response: answer.body.clone(),
+            entries,
+        });
+        answer.body
     }
 
     async fn compare_order(&mut self, order: u64) {
@@ -333,7 +328,8 @@ impl Run<'_> {
             // The oldest entry is the creation.
             logged.pop();
             let entries = self.model.log.iter().rev();
-            let entries = entries.filter(|entry| entry.key == (variant, warehouse));
+            let entries =
+                entries.filter(|entry| entry.is_logged && entry.key == (variant, warehouse));
             let entries = entries.map(|it| json!([it.order.to_string(), it.action, it.quantity]));
             assert_eq!(logged, Vec::from_iter(entries), "{path}");
             let key = StockKey::new(variant, warehouse).unwrap();
@@ -391,6 +387,12 @@ impl Run<'_> {
     fn client(&mut self) -> Client {
         self.clients.choose(&mut self.random).unwrap().clone()
     }
+}
+
+/// The [`RECORD_FIELDS`] of a record with these levels.
+fn record((variant, warehouse): Key, [available, locked, reserved]: [u64; 3]) -> Value {
+    let sku = format!("V{variant}");
+    json!([sku, warehouse, available, locked, reserved])
 }
 
 /// These fields of each item of a list, which may be missing.

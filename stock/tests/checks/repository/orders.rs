@@ -128,6 +128,30 @@ async fn of_simultaneous_late_payments_only_one_takes_units(subject: &Subject) {
     );
 }
 
+/// The payment is for the cart's second line, which the renewal does not log. Whichever comes
+/// first, the paid units stay reserved.
+#[apply(on_concurrent_repositories)]
+async fn renewing_a_cart_never_overwrites_a_simultaneous_payment(subject: &Subject) {
+    let [first, paid] = two_records(subject, 100).await;
+    let repositories = subject.repositories.iter().cycle();
+    for (renewer, payer) in repositories.clone().zip(repositories.skip(1)).take(12) {
+        let order = Order::new(subject);
+        let cart = lock_lines(&[(first, 1), (paid, 2)]).replace();
+        order.done(cart.clone()).await;
+        let payment = Step::RESERVE.lines([Portion::of(&lock(paid, 2))]);
+        let (renewal, payment) = tokio::join!(
+            renewer.apply_order(order.request(cart)),
+            payer.apply_order(order.request(payment))
+        );
+        // A renewal after the payment locks the line again, because paid units do not count.
+        let version = |answer: Answer| answer.records.last().expect("a record").version;
+        let is_later = version(renewal.expect("renewed")) > version(payment.expect("paid"));
+        let held = order.hold(paid).await.held;
+        assert_eq!((held.locked, held.reserved), (2 * u64::from(is_later), 2));
+    }
+    reconciled_audit(&subject.store, paid).await;
+}
+
 /// Several repositories get each request of an order at the same time. No twin is refused.
 #[apply(on_concurrent_repositories)]
 async fn concurrent_duplicates_of_an_order_request_are_applied_once(subject: &Subject) {

@@ -109,6 +109,17 @@ async fn old_and_new_versions_forward_to_each_others_writer() -> anyhow::Result<
             buy(sender).await?;
         }
         assert_eq!(forwarded().await, before + 10);
+
+        // The second line of this cart stays unchanged, and then both are short.
+        let cart = |id: &str, units: u64| cart_of(id, "open", &[(1, units), (1, units)]);
+        for id in ["set", "renewed"] {
+            let answer = sender.expect(&cart(id, 1)).await?;
+            assert_eq!(answer["records"].as_array().map(Vec::len), Some(2));
+        }
+        let rejected = &sender.ask(&cart("short", 2_000_000)).await?["body"];
+        assert_eq!(rejected["code"], "insufficient_stock", "{rejected}");
+        assert_eq!(rejected["line"], 1, "{rejected}");
+        assert_eq!(forwarded().await, before + 13);
     }
     Ok(())
 }
@@ -423,6 +434,51 @@ async fn the_old_version_reads_replaced_carts_and_cannot_pay_a_cancelled_order()
     assert_knows(&seen["items"], &new.expect(&log).await?["items"]);
     assert_eq!(seen["items"][0]["after"]["available_stock"], 20, "{seen}");
     Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn both_versions_replay_and_check_a_log_without_the_unchanged_lines_of_carts()
+-> anyhow::Result<()> {
+    let site = Site::start(Servers::MariaDb).await?;
+    let [old, new] = both(&site).await?;
+    for variant in 1..=4 {
+        old.expect(&create(&format!("{variant}/0"), variant, 20))
+            .await?;
+    }
+    let cart = |id: &str, lines: &[(u64, u64)]| cart_of(id, "open", lines);
+    old.expect(&cart("first", &[(1, 1), (2, 2), (4, 1)]))
+        .await?;
+
+    // The new version leaves out the second line, so the release replays only the other records.
+    let lines = [(1, 1), (2, 2), (3, 3)];
+    let answer = new.expect(&cart("grown", &lines)).await?;
+    let replayed = old.expect(&cart("grown", &lines)).await?;
+    assert_eq!(replayed["replayed"], true, "{replayed}");
+    let logged = [0, 2, 3].map(|position| &answer["records"][position]);
+    assert_knows(&replayed["records"], &json!(logged));
+    let other = old.ask(&cart("grown", &[(1, 1), (2, 9), (3, 3)])).await?;
+    assert_eq!(other["body"]["code"], "request_conflict", "{other}");
+
+    // The release logs every line, and the new version replays them all.
+    let answer = old.expect(&cart("renewed", &lines)).await?;
+    new.expect(&cart("renewed-again", &lines)).await?;
+    old.expect(&line("paid", "open/reserve", 2, 2)).await?;
+    let replayed = new.expect(&cart("renewed", &lines)).await?;
+    assert_knows(&answer["records"], &replayed["records"]);
+
+    site.expect(&programs::of_release("stock")?, &["check"])
+        .await?;
+    site.expect(stock(), &["check"]).await?;
+    Ok(())
+}
+
+/// Sets the cart of an order to these variants and quantities.
+fn cart_of(id: &str, order: &str, lines: &[(u64, u64)]) -> Value {
+    let line = |(variant, units): &(u64, u64)| json!({"variant_id": variant, "quantity": units});
+    let lines = Vec::from_iter(lines.iter().map(line));
+    let body = json!({"request_id": id, "replace": true, "expires_in": 900, "lines": lines});
+    post(&format!("/v1/orders/{order}/lock"), body)
 }
 
 /// Checks that the release lists the same items, with the same value in each field that it knows.

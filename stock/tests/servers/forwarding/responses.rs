@@ -71,6 +71,7 @@ fn script(hot: u64) -> Vec<(String, Value, u16)> {
         (basket(), json!({"operations": lines(99, 1)}), 409),
         (order("a", "lock"), cart(2, 1), 200),
         (order("a", "lock"), cart(1, 9), 409),
+        (order("a", "lock"), cart(99, 9), 409),
         (order("a", "extend"), json!({"expires_in": 60}), 200),
         (order("a", "deduct"), json!({}), 409),
         (order("a", "reserve"), json!({"reason": "paid"}), 200),
@@ -92,7 +93,9 @@ fn script(hot: u64) -> Vec<(String, Value, u16)> {
         (order("d", "return"), part(1), 200),
         (order("f", "lock"), replaced(part(2)), 200),
         (order("f", "lock"), replaced(cart(1, 1)), 200),
+        (order("f", "lock"), replaced(cart(2, 1)), 200),
         (order("f", "lock"), replaced(part(99)), 409),
+        (order("f", "lock"), replaced(cart(99, 9)), 409),
         (order("f", "lock"), replaced(spread(1)), 200),
         (order("f", "cancel"), json!({"reason": "gone"}), 200),
         (order("f", "cancel"), json!({}), 200),
@@ -194,6 +197,8 @@ async fn a_forwarded_request_gets_the_same_response_as_a_direct_one() {
         create(&alone.client, hot).await;
         create(&instances[0].client, hot).await;
         let direct = play(&alone.client, hot).await;
+        let has_two_short_lines = |seen: &Value| seen["body"]["short"][1]["line"] == 2;
+        assert!(direct.iter().any(has_two_short_lines));
 
         let _buyers = instances.each_ref().map(|it| keep_hot(&it.client, hot));
         let [sender, writer] = sender_and_writer(&instances, hot).await;

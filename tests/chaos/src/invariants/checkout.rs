@@ -137,6 +137,10 @@ impl Order {
                         fewer => (variant, "unlock", -fewer),
                     }
                 });
+                // Of the unchanged lines, only the first line of the cart is logged.
+                let is_logged =
+                    |(index, (_, _, units)): &(usize, Move<'_>)| *index == 0 || *units > 0;
+                let lines = lines.enumerate().filter(is_logged).map(|(_, line)| line);
                 let left = locked.filter(|(variant, _)| !cart.contains_key(variant));
                 let left = left.map(|(variant, units)| (variant, "unlock", units.locked));
                 lines.chain(left).collect()
@@ -237,6 +241,15 @@ mod tests {
         assert_eq!(order().call(&call, &difference), Ok(()));
         assert!(order().call(&call, &difference[..1]).is_err());
         assert!(order().call(&call, &[(1, "lock", 2)]).is_err());
+    }
+
+    #[test]
+    fn the_checkout_invariant_requires_an_entry_for_no_unchanged_line_but_the_first() {
+        let call = set_cart(&[(1, 3), (2, 1), (3, 2)]);
+        let [first, second, new] = [(1, "lock", 0), (2, "lock", 0), (3, "lock", 2)];
+        assert_eq!(order().call(&call, &[first, new]), Ok(()));
+        assert!(order().call(&call, &[first, second, new]).is_err());
+        assert!(order().call(&call, &[new]).is_err());
     }
 
     #[test]

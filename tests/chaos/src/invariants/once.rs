@@ -1,12 +1,15 @@
 //! Every answered operation is in the log exactly once, and agrees with its answer. A refused one
 //! is not there. One with an unknown outcome is there once or not at all, and never in part. There
 //! are no other entries.
+//!
+//! An unchanged line of a cart has no entry, unless it is the first. Its record in the answer must
+//! be one that the log has had.
 
 use std::collections::BTreeMap;
 
 use crate::clock::Nanos;
 use crate::record::{Asked, History, Logged, Op, Verdict};
-use crate::requests::{Levels, Line, Part, WholeOrder};
+use crate::requests::{Call, Checkout, Levels, Line, Part, WholeOrder};
 
 /// The prefix of requests that unlock expired holds.
 pub(super) const EXPIRY: &str = "expire:";
@@ -41,6 +44,12 @@ pub(super) fn check_unless(
     for entry in history.logged.iter().filter(|entry| entry.version > 0) {
         log.entry(&entry.request_id).or_default().push(entry);
     }
+    let versions = history.logged.iter();
+    let versions = BTreeMap::from_iter(versions.map(|entry| ((entry.key, entry.version), entry)));
+    let was_logged = |told: &Levels| {
+        let entry = versions.get(&(told.key, told.version));
+        entry.is_some_and(|entry| is_as_told(entry, told))
+    };
     let mut broken = Vec::new();
     for op in &history.ops {
         let Some(id) = op.asked.id() else {
@@ -57,6 +66,12 @@ pub(super) fn check_unless(
             continue;
         }
         broken.extend(wrong(op, &entries, answers).map(|what| format!("{id}: {what}")));
+        if let Verdict::Done { records } = op.verdict()
+            && answers == Answers::Exact
+            && !records.iter().take(cart_lines(&op.asked)).all(was_logged)
+        {
+            broken.push(format!("{id}: answered with levels that a line never had"));
+        }
     }
     // Expired holds are unlocked by the service. Another invariant checks them.
     let unexpected = log.into_keys().filter(|id| !id.starts_with(EXPIRY));
@@ -67,15 +82,20 @@ pub(super) fn check_unless(
 fn wrong(op: &Op, entries: &[&Logged], answers: Answers) -> Option<String> {
     let is_exact = answers == Answers::Exact || !op.asked.may_be_promised();
     let whole = is_whole(&op.asked, entries);
+    let agrees = |records: &[Levels]| {
+        let is_told = |entry: &&Logged| {
+            let told = records.get(entry.position);
+            told.is_some_and(|told| !is_exact || is_as_told(entry, told))
+        };
+        let logged = entries.last().map_or(0, |last| last.position + 1);
+        records.len() == logged.max(cart_lines(&op.asked)) && entries.iter().all(is_told)
+    };
     match op.told.as_ref().map(|told| &told.verdict) {
         Some(Verdict::Done { .. }) if !whole => Some(format!(
             "answered, and the {} entries in the log are not what it asked for",
             entries.len()
         )),
-        Some(Verdict::Done { records })
-            if records.len() != entries.len()
-                || (is_exact && !entries.iter().zip(records).all(is_as_told)) =>
-        {
+        Some(Verdict::Done { records }) if !agrees(records) => {
             Some("answered with other levels than the log has".to_owned())
         }
         Some(Verdict::Refused { code }) if !entries.is_empty() => {
@@ -91,11 +111,7 @@ fn wrong(op: &Op, entries: &[&Logged], answers: Answers) -> Option<String> {
 
 /// Whether the entries are those of the request, each once.
 fn is_whole(asked: &Asked, entries: &[&Logged]) -> bool {
-    let is_numbered = entries
-        .iter()
-        .enumerate()
-        .all(|(position, entry)| entry.position == position);
-    is_numbered
+    is_numbered(entries, cart_lines(asked))
         && match asked {
             Asked::Change { parts, .. } => {
                 entries.len() == parts.len() && entries.iter().zip(parts).all(is_part)
@@ -105,6 +121,26 @@ fn is_whole(asked: &Asked, entries: &[&Logged]) -> bool {
             Asked::Checkout(checkout) => is_of_order(&checkout.order, entries),
             Asked::Read => false,
         }
+}
+
+/// Whether the positions count up from 0. Only the later lines of a cart may be missing.
+fn is_numbered(entries: &[&Logged], cart_lines: usize) -> bool {
+    let follows = |pair: &[&Logged]| {
+        let next = pair[0].position + 1;
+        (next..=next.max(cart_lines)).contains(&pair[1].position)
+    };
+    entries.first().is_none_or(|first| first.position == 0) && entries.windows(2).all(follows)
+}
+
+/// The number of lines if the request sets a cart, and otherwise 0.
+fn cart_lines(asked: &Asked) -> usize {
+    match asked {
+        Asked::Checkout(Checkout {
+            call: Call::SetCart { cart, .. },
+            ..
+        }) => cart.len(),
+        _ => 0,
+    }
 }
 
 fn is_part((entry, part): (&&Logged, &Part)) -> bool {
@@ -146,7 +182,7 @@ fn is_line((entry, line): (&&Logged, &Line)) -> bool {
         && u64::try_from(entry.after[0]).is_ok_and(|available| available >= line.keep)
 }
 
-fn is_as_told((entry, told): (&&Logged, &Levels)) -> bool {
+fn is_as_told(entry: &Logged, told: &Levels) -> bool {
     let levels = [told.available, told.locked, told.reserved];
     (entry.key, entry.version) == (told.key, told.version)
         && entry
@@ -162,13 +198,12 @@ mod tests {
     use crate::record::Told;
     use crate::requests::Key;
 
-    /// The violations for a lock of one unit with these records in its answer.
-    fn wrong_with(records: Vec<Levels>, answers: Answers) -> Option<String> {
-        let parts = vec![Part::new(1, "lock", 1)];
-        let entry = Logged {
+    /// The entry of a lock of one unit.
+    fn lock_at(position: usize) -> Logged {
+        Logged {
             key: Key::of(1),
             request_id: "a".to_owned(),
-            position: 0,
+            position,
             action: "lock".to_owned(),
             quantity: 1,
             before: [50, 0, 0],
@@ -178,7 +213,13 @@ mod tests {
             order: None,
             expires_in: None,
             at: 0,
-        };
+        }
+    }
+
+    /// The violations for a lock of one unit with these records in its answer.
+    fn wrong_with(records: Vec<Levels>, answers: Answers) -> Option<String> {
+        let parts = vec![Part::new(1, "lock", 1)];
+        let entry = lock_at(0);
         let told = Some(Told {
             at: 1,
             verdict: Verdict::Done { records },
@@ -213,6 +254,18 @@ mod tests {
             assert_eq!(wrong_with(vec![record], answers), None);
             assert!(wrong_with(Vec::new(), answers).is_some());
             assert!(wrong_with(vec![record, record], answers).is_some());
+        }
+    }
+
+    #[test]
+    fn the_exactly_once_invariant_allows_gaps_only_among_the_later_lines_of_a_cart() {
+        let numbered = |positions: &[usize], cart_lines| {
+            let entries = Vec::from_iter(positions.iter().copied().map(lock_at));
+            is_numbered(&Vec::from_iter(&entries), cart_lines)
+        };
+        assert!(numbered(&[0, 1], 0) && numbered(&[0, 2], 3) && numbered(&[0, 3, 4], 3));
+        for (positions, cart_lines) in [([0, 2], 0), ([1, 2], 3), ([0, 4], 3), ([0, 0], 3)] {
+            assert!(!numbered(&positions, cart_lines), "{positions:?}");
         }
     }
 

@@ -168,6 +168,7 @@ fn refusals() -> Vec<Value> {
         whole("expired", "reserve"),
         lock("refused", &[line("MUG", 1), kept]),
         lock("refused", &[split]),
+        lock("refused", &[line("MUG", 999), line("CAP", 999)]),
         with(lock("refused", &[limited]), "customer", "drop-7:c17"),
         lock("refused", &[line("HAT", 1)]),
         change("refused", "20/1/remove", 32),

@@ -53,7 +53,7 @@ pub(super) struct Order {
     pub(super) holds: BTreeMap<Key, Hold>,
 }
 
-/// A log entry, with the available, locked and reserved units after it.
+/// A record of a response, with its available, locked and reserved units, and its log entry.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
     pub(super) key: Key,
@@ -61,6 +61,8 @@ pub(super) struct Entry {
     pub(super) action: &'static str,
     pub(super) quantity: u64,
     pub(super) levels: [u64; 3],
+    /// False for an unchanged line of a cart, which only the response has.
+    pub(super) is_logged: bool,
 }
 
 /// After a refusal, the caller must drop the model and use its earlier copy.
@@ -256,10 +258,15 @@ impl Model {
         self.log(id, key, verb, units);
     }
 
-    fn log(&mut self, id: u64, key: Key, verb: &'static str, units: u64) {
+    /// The available, locked and reserved units of a record.
+    pub(super) fn levels(&self, key: Key) -> [u64; 3] {
         let holds = || self.orders.values().filter_map(|it| it.holds.get(&key));
         let locked = holds().map(|hold| hold.locked).sum();
         let reserved = holds().map(|hold| hold.reserved).sum();
+        [self.available[&key], locked, reserved]
+    }
+
+    fn log(&mut self, id: u64, key: Key, verb: &'static str, units: u64) {
         self.log.push(Entry {
             key,
             order: id,
@@ -269,7 +276,8 @@ impl Model {
                 verb => verb,
             },
             quantity: units,
-            levels: [self.available[&key], locked, reserved],
+            levels: self.levels(key),
+            is_logged: true,
         });
     }
 

@@ -59,6 +59,7 @@ impl Model {
                 self.change(id, key, "unlock", std::mem::take(left));
             } else {
                 self.log(id, key, "lock", 0);
+                self.log.last_mut().unwrap().is_logged = index == 0;
             }
             self.hold(id, key).time = Some(time);
         }

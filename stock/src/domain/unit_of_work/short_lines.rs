@@ -1,0 +1,69 @@
+//! Finds all lines of a lock that lack units, so that one rejection can name them.
+
+use super::rejection::{Rejection, RejectionWithLine};
+use crate::domain::operation::{Quantity, StockKey};
+use crate::domain::request::Change;
+
+/// A line that asks for more units than it can have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LineShortage {
+    /// The index of the line in its request.
+    pub(crate) index: usize,
+    pub(crate) key: StockKey,
+    /// The largest quantity that the line can have, after each earlier line has taken its own.
+    pub(crate) available: u64,
+}
+
+impl LineShortage {
+    /// Returns `None` if the line was rejected for another reason.
+    pub(crate) fn of(index: usize, rejection: &Rejection) -> Option<Self> {
+        let Rejection::NotAllowed { key, reason } = rejection else {
+            return None;
+        };
+        Some(Self {
+            index,
+            key: *key,
+            available: reason.available()?,
+        })
+    }
+}
+
+/// Calls `lock` for each line and its index, and returns the first rejection.
+///
+/// If that is a shortage, the rejection also names the later lines that are short, up to the first
+/// line that fails for another reason. Each short line is locked again with the units that it can
+/// have, so that lines of the same record are not offered the same units. `lock` must change
+/// nothing if it fails.
+pub(crate) fn lock_each_line(
+    lines: &[Change],
+    mut lock: impl FnMut(usize, &Change) -> Result<(), Rejection>,
+) -> Result<(), RejectionWithLine> {
+    let mut first = None;
+    let mut further = Vec::new();
+    for (index, line) in lines.iter().enumerate() {
+        let Err(rejection) = lock(index, line) else {
+            continue;
+        };
+        let shortage = LineShortage::of(index, &rejection);
+        match first {
+            None => first = Some(rejection.at_line(index)),
+            Some(_) => further.extend(shortage),
+        }
+        let Some(Ok(quantity)) = shortage.map(|short| Quantity::new(short.available)) else {
+            break;
+        };
+        let offer = Change {
+            quantity,
+            ..line.clone()
+        };
+        if quantity.get() > 0 && lock(index, &offer).is_err() {
+            break;
+        }
+    }
+    first.map_or(Ok(()), |first| {
+        Err(RejectionWithLine {
+            further_shortages: further.into(),
+            ..first
+        })
+    })
+}

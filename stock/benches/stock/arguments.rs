@@ -29,9 +29,9 @@ pub(crate) struct Arguments {
     /// path begins in the folder `stock`.
     #[arg(long, value_name = "PROGRAM", value_parser = |path: &str| std::fs::canonicalize(path))]
     pub(crate) baseline: Option<PathBuf>,
-    /// The order history for the scene shop-history: one order on each line, as the numbers of its
-    /// items with spaces between them. Without it, that scene is left out. A relative path
-    /// begins in the folder `stock`.
+    /// The order history for shop-history and shop-growing-carts: one order on each line, as the
+    /// numbers of its items with spaces between them. Without it, these scenes are left out. A
+    /// relative path begins in the folder `stock`.
     #[arg(long, value_name = "FILE", value_parser = |path: &str| History::read(path))]
     pub(crate) orders: Option<History>,
     /// The number of clients over all instances, 1 to 4096, instead of the scenes' own.

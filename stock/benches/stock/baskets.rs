@@ -49,6 +49,11 @@ impl History {
         Ok(Self(orders.into()))
     }
 
+    /// The orders, oldest first.
+    pub(crate) fn orders(&self) -> &[Vec<usize>] {
+        &self.0
+    }
+
     /// How many articles the shop needs.
     pub(crate) fn articles(&self) -> u64 {
         let last = self.0.iter().flatten().max();

@@ -8,12 +8,13 @@ use crate::database::{Database, PLENTY};
 use crate::scene::Scene;
 use crate::tally::Tally;
 
-/// Counts the log entries of a shop's articles, and the articles that are wrong. Each entry has
-/// locked or paid one unit.
-const SHOP: &str = "SELECT CAST(SUM(version) AS SIGNED), CAST(SUM(NOT (stock = ?
-        AND locked_stock + reserved_stock = (SELECT COUNT(*) FROM product_stock_logs WHERE stock_id = s.id AND action = 'lock')
+/// Counts the log entries that have moved units of a shop's articles, and the articles that are
+/// wrong. Each entry has locked or paid one unit, or stands for an unchanged line of a cart.
+const SHOP: &str = "SELECT CAST(SUM(locked_stock + 2 * reserved_stock) AS SIGNED), CAST(SUM(NOT (stock = ?
+        AND locked_stock + reserved_stock = (SELECT COUNT(*) FROM product_stock_logs WHERE stock_id = s.id AND action = 'lock' AND quantity = 1)
         AND reserved_stock = (SELECT COUNT(*) FROM product_stock_logs WHERE stock_id = s.id AND action = 'reserve')
         AND version = locked_stock + 2 * reserved_stock
+            + (SELECT COUNT(*) FROM product_stock_logs WHERE stock_id = s.id AND action = 'lock' AND quantity = 0)
         AND locked_stock = (SELECT COALESCE(SUM(locked), 0) FROM stock_holds WHERE stock_id = s.id)
         AND reserved_stock = (SELECT COALESCE(SUM(reserved), 0) FROM stock_holds WHERE stock_id = s.id))) AS SIGNED)
     FROM product_stocks AS s WHERE variant_id BETWEEN ? AND ?";
@@ -38,8 +39,8 @@ pub(crate) async fn reconcile(
     Ok(())
 }
 
-/// The number of log entries of all articles. The log and the holds of each article must agree with
-/// its levels.
+/// The number of log entries that have moved units, over all articles. The log and the holds of
+/// each article must agree with its levels.
 async fn entries_of_shop(database: &Database, variants: &[u64]) -> anyhow::Result<u64> {
     let (first, last) = (variants[0], variants[variants.len() - 1]);
     let question = sqlx::query_as(SHOP).bind(PLENTY).bind(first).bind(last);

@@ -1,5 +1,7 @@
 //! The database for all contenders.
 
+pub(crate) mod spending;
+
 use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
@@ -30,16 +32,23 @@ pub(crate) struct Database {
     parsed: MySqlUrl,
     store: Arc<Store>,
     /// The server, if the bench has started it.
-    _server: Option<SqlServer>,
+    server: Option<SqlServer>,
 }
 
 impl Database {
     /// Starts a server with enough memory for the bench. MySQL has its binary log and TLS, as by
-    /// default.
-    pub(crate) async fn start(engine: Engine) -> anyhow::Result<Self> {
+    /// default. MariaDB has a binary log only if one is needed.
+    pub(crate) async fn start(engine: Engine, needs_binary_log: bool) -> anyhow::Result<Self> {
         let builder = SqlServer::builder().arg("--innodb-buffer-pool-size=1G");
         let server = match engine {
-            Engine::Mariadb => builder.arg("--innodb-log-file-size=1G").start().await?,
+            Engine::Mariadb => {
+                let mut builder = builder.arg("--innodb-log-file-size=1G");
+                if needs_binary_log {
+                    builder = builder.arg("--log-bin=binlog").arg("--binlog-format=ROW");
+                    builder = builder.arg("--sync-binlog=1");
+                }
+                builder.start().await?
+            }
             Engine::Mysql9 => {
                 let builder = builder.arg("--innodb-redo-log-capacity=1G");
                 builder.arg("--log-bin=binlog").start_container().await?
@@ -47,7 +56,7 @@ impl Database {
         };
         let database = Self::open(&server.direct_url("test").await?).await?;
         Ok(Self {
-            _server: Some(server),
+            server: Some(server),
             ..database
         })
     }
@@ -67,7 +76,7 @@ impl Database {
                 url: text.to_owned(),
                 parsed,
                 store,
-                _server: None,
+                server: None,
             }),
             DatabaseUrl::Sqlite(_) => {
                 bail!("{url} is a file with one writer; measured are MySQL and MariaDB")
@@ -81,6 +90,12 @@ impl Database {
 
     pub(crate) fn store(&self) -> &Store {
         self.store.as_ref()
+    }
+
+    /// Whether the server is a process that the bench has started outside a container.
+    pub(crate) fn is_local(&self) -> bool {
+        let server = self.server.as_ref();
+        server.is_some_and(|server| !server.is_in_container())
     }
 
     /// A separate connection.

@@ -143,6 +143,7 @@ impl Client {
         let variant = self.load.plan.variants[0];
         let (request, entries) = match self.load.plan.scene.asks {
             Asks::PaidOrders | Asks::ReplacedOrders => return self.buy(due).await,
+            Asks::GrowingCarts => anyhow::bail!("growing carts have clients of their own"),
             Asks::Units => (request::lock(variant, RequestId::generate()), 1),
             Asks::FollowedUnits => (feed::timed_lock(variant, self.load.period.start), 1),
             Asks::ReadsByIds => (request::get(&format!("stocks/{variant}/0")), 0),
@@ -163,12 +164,13 @@ impl Client {
         let articles = self.load.plan.baskets.next();
         let checkout = Checkout::new(&self.load.plan, &articles);
         let entries = articles.len() as u64;
-        if !self.send(&checkout.lock, entries).await? {
+        let lock = checkout.lock(self.load.plan.scene.asks);
+        if !self.send(&lock, entries).await? {
             return Ok(());
         }
         self.count(due, 0.5);
         let sent = Instant::now();
-        if self.send(&checkout.payment, entries).await? {
+        if self.send(&checkout.payment(), entries).await? {
             self.count(due, 0.5);
             if self.is_timed(due) {
                 self.tally.times.record(due.elapsed());
@@ -190,20 +192,9 @@ impl Client {
         self.load.counted_at(due) >= self.load.period.start
     }
 
-    /// Sends a request that adds so many entries to the log. Returns whether it has succeeded.
+    /// Sends a request that makes so many changes. Returns whether it has succeeded.
     async fn send(&mut self, request: &str, entries: u64) -> anyhow::Result<bool> {
         let (status, body) = self.connection.ask(request).await?;
-        // A read by SKU that finds no record has the status 200 too.
-        if status == 200 && *body != *br#"{"items":[]}"# {
-            self.tally.done += entries;
-            return Ok(true);
-        }
-        let body = String::from_utf8_lossy(body);
-        if body.contains("outcome_unknown") {
-            self.tally.unknown += entries;
-        }
-        self.tally.failed += 1;
-        self.tally.error.get_or_insert_with(|| body.into_owned());
-        Ok(false)
+        Ok(self.tally.count_response(status, body, entries))
     }
 }

@@ -19,3 +19,13 @@ pub(crate) const ORDER_TRIPS: Measure = Measure::new("round trips of an order", 
 pub(crate) const PAYMENT_TRIPS: Measure = Measure::new("round trips of a payment", Unit::Number);
 /// From the sending of a request until a consumer of the feed has its change.
 pub(crate) const FEED_P99: Measure = Measure::new("delay of the feed p99", Unit::Seconds);
+
+/// The processor time of the database server for an order.
+pub(crate) const DATABASE_PROCESSOR: Measure =
+    Measure::new("processor of the database", Unit::Seconds);
+/// The sum of [`PROCESSOR`] and [`DATABASE_PROCESSOR`].
+pub(crate) const BOTH_PROCESSORS: Measure = Measure::new("processor of both", Unit::Seconds);
+/// What an order adds to the server's binary log.
+pub(crate) const BINARY_LOG: Measure = Measure::new("binary log", Unit::Bytes);
+/// What an order adds to the change log.
+pub(crate) const ENTRIES: Measure = Measure::new("log entries", Unit::Number);

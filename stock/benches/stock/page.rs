@@ -3,7 +3,10 @@
 use testkit::measure::{self, Bar, Column, Panel, Row, Sheet, Table};
 
 use crate::contender::Contender;
-use crate::measures::{FEED_P99, MEMORY, ORDER_TRIPS, P90, P99, PAYMENT_TRIPS, RATE};
+use crate::measures::{
+    BINARY_LOG, BOTH_PROCESSORS, ENTRIES, FEED_P99, MEMORY, ORDER_TRIPS, P90, P99, PAYMENT_TRIPS,
+    RATE,
+};
 
 const ROW_LOCKS: Column = column(Contender::RowLock, "row locks");
 const SHARED: Column = column(Contender::WithoutLockNodes, "shared transactions");
@@ -17,7 +20,7 @@ const COLUMNS: &[Column] = &[
 ];
 
 #[rustfmt::skip]
-const TABLES: [(&str, &[Row]); 4] = [
+const TABLES: [(&str, &[Row]); 5] = [
     ("paid orders per second", &[
         Row::new("a gift shop's real orders", "shop-history", RATE),
         Row::new("flash sale of one item", "shop-hot", RATE),
@@ -39,6 +42,11 @@ const TABLES: [(&str, &[Row]); 4] = [
         Row::new("p90 at 100 orders per second, 15 s after the writer has died", "shop-dead-writer", P90),
         Row::new("the same, if it has moved 100 ms from the database", "shop-slow-writer", P90),
         Row::new("memory of an instance with 256 buyers", "shop-hot-1", MEMORY),
+    ]),
+    ("an order whose cart is sent after each item", &[
+        Row::new("processor time of instance and database", "shop-growing-carts", BOTH_PROCESSORS),
+        Row::new("binary log", "shop-growing-carts", BINARY_LOG),
+        Row::new("log entries", "shop-growing-carts", ENTRIES),
     ]),
     ("one record", &[
         Row::new("units locked per second", "http", RATE),

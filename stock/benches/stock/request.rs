@@ -7,32 +7,50 @@ use stock::RequestId;
 use crate::plan::Plan;
 use crate::scene::Asks;
 
-/// The two requests of a buyer.
+/// The requests for a new order. Each line has one unit of an article.
 pub(crate) struct Checkout {
-    pub(crate) lock: String,
-    pub(crate) payment: String,
+    id: RequestId,
+    lines: Vec<String>,
 }
 
 impl Checkout {
-    /// A new order with one unit of each article.
     pub(crate) fn new(plan: &Plan, articles: &[usize]) -> Self {
-        let id = RequestId::generate();
         let line = |article: &usize| {
             let variant = plan.variants[*article];
             format!(r#"{{"sku":"SKU-{variant}","quantity":1}}"#)
         };
-        let lines = Vec::from_iter(articles.iter().map(line)).join(",");
-        let replace = match plan.scene.asks {
+        Self {
+            id: RequestId::generate(),
+            lines: articles.iter().map(line).collect(),
+        }
+    }
+
+    /// Locks all lines at once.
+    pub(crate) fn lock(&self, asks: Asks) -> String {
+        let replace = match asks {
             Asks::ReplacedOrders => r#","replace":true"#,
             _ => "",
         };
-        let lock =
+        self.lock_lines(&self.id, replace, &self.lines)
+    }
+
+    /// Sets the cart to its first `count` lines.
+    pub(crate) fn cart(&self, count: usize) -> String {
+        let id = format_args!("{}-cart-{count}", self.id);
+        self.lock_lines(id, r#","replace":true"#, &self.lines[..count])
+    }
+
+    pub(crate) fn payment(&self) -> String {
+        let (id, lines) = (&self.id, self.lines.join(","));
+        let body = format!(r#"{{"request_id":"{id}-paid","lines":[{lines}]}}"#);
+        post(&format!("orders/{id}/reserve"), &body)
+    }
+
+    fn lock_lines(&self, id: impl Display, replace: &str, lines: &[String]) -> String {
+        let lines = lines.join(",");
+        let body =
             format!(r#"{{"request_id":"{id}"{replace},"expires_in":900,"lines":[{lines}]}}"#);
-        let payment = format!(r#"{{"request_id":"{id}-paid","lines":[{lines}]}}"#);
-        Self {
-            lock: post(&format!("orders/{id}/lock"), &lock),
-            payment: post(&format!("orders/{id}/reserve"), &payment),
-        }
+        post(&format!("orders/{}/lock", self.id), &body)
     }
 }
 

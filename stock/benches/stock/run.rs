@@ -11,7 +11,7 @@ use crate::arguments::Arguments;
 use crate::baskets::Shape;
 use crate::contender::Contender;
 use crate::database::Database;
-use crate::scene::{self, Scene};
+use crate::scene::{self, Asks, Scene};
 use crate::turn::Turn;
 
 const LOCK_NODES: usize = 3;
@@ -32,7 +32,10 @@ pub(crate) async fn run(arguments: &Arguments, sheet: &mut Sheet) -> anyhow::Res
     }
     let database = match &arguments.database {
         Some(url) => Database::open(url).await?,
-        None => Database::start(arguments.engine).await?,
+        None => {
+            let needs_binary_log = scenes.iter().any(|scene| scene.asks == Asks::GrowingCarts);
+            Database::start(arguments.engine, needs_binary_log).await?
+        }
     };
     println!("{}\n", database.check_durable().await?);
     database.check_unused().await?;
@@ -60,9 +63,10 @@ pub(crate) async fn run(arguments: &Arguments, sheet: &mut Sheet) -> anyhow::Res
 fn scenes(arguments: &Arguments) -> Vec<Scene> {
     let mut scenes = scene::ALL.to_vec();
     scenes.retain(|scene| arguments.includes(scene.name));
-    if arguments.orders.is_none() && scenes.iter().any(|it| it.shape == Shape::History) {
-        eprintln!("shop-history is not measured: it needs --orders FILE");
-        scenes.retain(|scene| scene.shape != Shape::History);
+    if arguments.orders.is_none() {
+        for scene in scenes.extract_if(.., |scene| scene.shape == Shape::History) {
+            eprintln!("{} is not measured: it needs --orders FILE", scene.name);
+        }
     }
     if let Some(clients) = arguments.clients {
         for scene in scenes.iter_mut().filter(|scene| scene.clients > 1) {

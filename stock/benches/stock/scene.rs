@@ -43,6 +43,8 @@ pub(crate) enum Asks {
     PaidOrders,
     /// The same with `replace`.
     ReplacedOrders,
+    /// The whole cart with `replace` after each of its items, and then its payment.
+    GrowingCarts,
     /// A unit of one record, without an order.
     Units,
     /// The same, while consumers follow the change feed.
@@ -135,6 +137,14 @@ pub(crate) const ALL: &[Scene] = &[
         clients: 64,
         ..HOT
     },
+    Scene {
+        instances: 1,
+        distance: None,
+        clients: 8,
+        asks: Asks::GrowingCarts,
+        shape: Shape::History,
+        ..HOT.variant("shop-growing-carts")
+    },
     // One buyer, so far from all servers that its latency is almost only its round trips.
     Scene {
         instances: 1,
@@ -161,7 +171,10 @@ pub(crate) const ALL: &[Scene] = &[
 impl Scene {
     /// Whether buyers lock and pay whole orders.
     pub(crate) fn is_shop(&self) -> bool {
-        matches!(self.asks, Asks::PaidOrders | Asks::ReplacedOrders)
+        matches!(
+            self.asks,
+            Asks::PaidOrders | Asks::ReplacedOrders | Asks::GrowingCarts
+        )
     }
 
     /// The time before each measurement. The instances of a shop must connect over the network,

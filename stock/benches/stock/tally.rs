@@ -30,6 +30,23 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
+    /// Counts the response to a request that moves units in so many log entries. Returns whether
+    /// it has succeeded.
+    pub(crate) fn count_response(&mut self, status: u16, body: &[u8], entries: u64) -> bool {
+        // A read by SKU that finds no record has the status 200 too.
+        if status == 200 && *body != *br#"{"items":[]}"# {
+            self.done += entries;
+            return true;
+        }
+        let body = String::from_utf8_lossy(body);
+        if body.contains("outcome_unknown") {
+            self.unknown += entries;
+        }
+        self.failed += 1;
+        self.error.get_or_insert_with(|| body.into_owned());
+        false
+    }
+
     /// Adds the figures of other clients.
     pub(crate) fn add(&mut self, other: Self) {
         self.served += other.served;

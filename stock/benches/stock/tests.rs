@@ -19,6 +19,7 @@ pub(crate) const ALL: &[Test] = testkit::tests![
     every_row_of_the_page_is_measured_and_counted,
     row_locks_get_the_pool_that_sells_most,
     the_round_trips_of_a_lone_buyer_are_reported,
+    the_costs_of_growing_carts_are_reported,
     another_program_takes_turns_with_this_one,
     a_database_that_forgets_is_not_measured,
     the_database_of_a_service_keeps_its_lock_nodes,
@@ -118,6 +119,17 @@ fn the_round_trips_of_a_lone_buyer_are_reported() {
         trips.len() == 2 && trips.iter().all(|it| *it >= 2.0),
         "{printed}"
     );
+}
+
+/// An order of `n` items logs `2n - 1` entries for its carts, and `n` for its payment.
+fn the_costs_of_growing_carts_are_reported() {
+    let orders = file("0 5 2 7 4\n5\n");
+    let orders = format!("--orders={}", orders.path().display());
+    let printed = measure(&["--scene=shop-growing-carts", &orders]);
+    let figures = |measure| medians(&printed, &format!("| shop-growing-carts | {measure} |"));
+    assert_eq!(figures("log entries"), [8.0], "{printed}");
+    assert!(figures("binary log")[0] > 0.0, "{printed}");
+    assert_eq!(figures("processor of both").len(), 1, "{printed}");
 }
 
 fn another_program_takes_turns_with_this_one() {

@@ -2,6 +2,7 @@
 //! the result.
 
 mod deployment;
+mod growing_carts;
 
 use std::fmt;
 use std::time::Duration;
@@ -20,7 +21,7 @@ use crate::measures::{
     FAILED, FEED_P99, LEAST, MEMORY, ORDER_TRIPS, P50, P90, P99, PAYMENT_TRIPS, PROCESSOR, RATE,
 };
 use crate::plan::Plan;
-use crate::scene::Scene;
+use crate::scene::{Asks, Scene};
 use crate::tally::Tally;
 
 /// The settings of a turn.
@@ -59,9 +60,12 @@ impl Turn<'_> {
             variants: variants.clone(),
             length: self.length,
         };
-        let tallies = self.serve(plan).await;
+        let outcome = match self.scene.asks {
+            Asks::GrowingCarts => self.grow_carts(&plan, &history).await,
+            _ => self.serve(plan).await.map(|tallies| self.outcome(tallies)),
+        };
         self.database.forget_lock_nodes().await?;
-        let outcome = self.outcome(tallies?);
+        let outcome = outcome?;
         count::reconcile(self.database, &self.scene, &variants, &outcome.all).await?;
         Ok(outcome)
     }

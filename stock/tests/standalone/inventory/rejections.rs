@@ -59,6 +59,12 @@ impl Both {
 
 /// Builds the service's fields from the error's accessors.
 fn as_problem(error: &Error) -> Value {
+    let short = Vec::from_iter(error.short().iter().map(|short| {
+        json!({
+            "line": short.line, "sku": short.sku.as_ref().map(stock::Sku::as_str), "available": short.available,
+            "variant_id": short.key.variant_id.get(), "warehouse_id": short.key.warehouse_id.get(),
+        })
+    }));
     let mut problem = json!({
         "status": error.code().status(),
         "code": error.code().name(),
@@ -67,6 +73,7 @@ fn as_problem(error: &Error) -> Value {
         "variant_id": error.variant_id().map(|id| id.get()),
         "warehouse_id": error.key().map(|key| key.warehouse_id.get()),
         "available": error.available(),
+        "short": (!short.is_empty()).then_some(short),
         "order": error.order().map(|order| json!({
             "locked": order.locked, "reserved": order.reserved, "shipped": order.shipped,
             "cancelled": order.cancelled, "refunded": order.refunded, "expired": order.expired,

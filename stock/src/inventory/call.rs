@@ -42,8 +42,8 @@ impl<'a, Action> Call<'a, Action> {
     }
 
     /// Sets the id, which makes it safe to retry the request: it is applied only once, and a retry
-    /// gets the first response. The id must have 1 to 64 visible ASCII characters. By default each
-    /// call has a new id.
+    /// gets the first response, but with the current records of a cart's unchanged lines. The id
+    /// must have 1 to 64 visible ASCII characters. By default each call has a new id.
     pub fn request_id(mut self, request_id: impl Into<String>) -> Self {
         self.request_id = Some(request_id.into());
         self

@@ -260,7 +260,8 @@ impl Error {
     /// # Examples
     ///
     /// Give each short line what it can have, and drop those that can have nothing. That cart has
-    /// enough stock, unless another buyer is faster.
+    /// enough stock, unless another buyer is faster. If no line is left,
+    /// [unlock](super::Order::unlock) the order instead.
     ///
     /// ```
     /// # #[tokio::main]

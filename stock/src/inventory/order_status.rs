@@ -16,7 +16,7 @@ use crate::store::{MAX_PAGE, PageSize};
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OrderStatus {
-    /// The customer that its first lock has named.
+    /// The order's customer, if it has one.
     pub customer: Option<String>,
     /// One line for each record, sorted by key.
     pub lines: Vec<LineStatus>,

@@ -183,7 +183,7 @@ impl Transaction {
     }
 
     /// The time since the Unix epoch from which the new expiry times of these holds count. It takes
-    /// no round trip after [`try_lock_rows_and_read`](Self::try_lock_rows_and_read).
+    /// a round trip only if the rows were locked with [`lock_rows`](Self::lock_rows).
     async fn time_for_expiry(&mut self, holds: &[HoldRow]) -> Result<Duration, StoreError> {
         if self.clock.is_none() && holds::writes::need_clock(holds) {
             self.clock = Some(Box::pin(self.session.database_time()).await?);

@@ -10,7 +10,7 @@ pub struct LineShortage {
     /// The index of the line in its request.
     pub(crate) index: usize,
     pub(crate) key: StockKey,
-    /// The largest quantity that the line can have, after each earlier line has taken its own.
+    /// The largest quantity that the line can have, if the other short lines get theirs.
     pub(crate) available: u64,
 }
 
@@ -32,8 +32,8 @@ impl LineShortage {
 ///
 /// If that is a shortage, the rejection also names the later lines that are short, up to the first
 /// line that fails for another reason. Each short line is locked again with the units that it can
-/// have, so that lines of the same record are not offered the same units. `lock` must change
-/// nothing if it fails.
+/// have, so that lines of the same record are not offered the same units. So `lock` must be
+/// safe to call again after it has failed.
 pub(crate) fn lock_each_line(
     lines: &[Change],
     mut lock: impl FnMut(usize, &Change) -> Result<(), Rejection>,

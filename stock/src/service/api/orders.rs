@@ -108,7 +108,7 @@ async fn read_order(
     post, path = "/v1/orders/{order_id}/lock", tag = "orders", params(OrderPath, IdempotencyKey), request_body = OrderLock,
     responses((status = 200, description = "A record for each line, followed (with `replace`) by one for each item that has left the cart", body = OrderRecords, headers(
         ("stock-request-id" = String, description = "The id under which the request is logged"),
-        ("stock-replayed" = bool, description = "Whether the request was a retry, and this is its original response"),
+        ("stock-replayed" = bool, description = "Whether the request was a retry, and this is its original response, but with the current records of a cart's unchanged lines"),
     )))
 )]
 async fn lock_order(

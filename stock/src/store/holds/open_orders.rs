@@ -106,7 +106,7 @@ impl OrderSelection {
 pub struct OpenOrder {
     /// The id of the order.
     pub order_id: OrderId,
-    /// The customer that its first lock has named.
+    /// The order's customer, if it has one.
     pub customer: Option<String>,
     /// The units of all its holds. Each sum stops at [`MAX_INTEGER`](crate::MAX_INTEGER).
     pub held: Held,

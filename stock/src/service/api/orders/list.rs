@@ -73,7 +73,7 @@ pub(super) struct OpenOrderList {
 #[schema(as = OpenOrder)]
 struct OpenOrderItem {
     order_id: String,
-    /// The customer named in the order's first lock.
+    /// The order's customer, if it has one.
     customer: Option<String>,
     /// Units that are ordered but not yet paid for, in all lines.
     locked: u64,

@@ -13,7 +13,7 @@ use crate::service::api::response::{Records, format_timestamp};
 #[schema(as = Order)]
 pub(super) struct OrderBody {
     order_id: String,
-    /// The customer named in the order's first lock.
+    /// The order's customer, if it has one.
     customer: Option<String>,
     /// One line per record, sorted by variant and warehouse.
     lines: Vec<OrderLineStatus>,

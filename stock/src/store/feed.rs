@@ -5,12 +5,14 @@
 //! The *head* is the set of numbers whose fate is known. A consumer gets the entries that are in
 //! the head but not in its cursor.
 
-/// The end of a query, which adds the fingerprint of the newest entry to its single row. One
-/// statement has one snapshot, so the entry fits the rest of the row.
+/// The end of a query, which adds the last pruned entry and the fingerprint of the newest entry to
+/// its single row. One statement has one snapshot, so they fit the rest of the row.
 macro_rules! with_newest_entry {
     ($dialect:ident) => {
         concat!(
-            "id, stock_id, version, ",
+            "(SELECT number FROM stock_facts WHERE name = 'pruned_id') AS pruned_id,
+            (SELECT number FROM stock_facts WHERE name = 'pruned_time') AS pruned_time,
+            id, stock_id, version, ",
             micros!($dialect, "created_at"),
             " AS created_at FROM (SELECT 1) AS one LEFT JOIN
             (SELECT id, stock_id, version, created_at FROM product_stock_logs ORDER BY id DESC LIMIT 1)
@@ -39,6 +41,7 @@ use crate::domain::operation::StockKey;
 
 pub use self::cursor::ChangeCursor;
 pub(crate) use self::cursor::CursorFault;
+pub(super) use self::cursor::PrunedEntry;
 pub(super) use self::numbers::LogNumbers;
 
 const MAX_ENTRIES_PER_RESPONSE: usize = 1_000;
@@ -71,6 +74,7 @@ pub(crate) struct FeedHead {
     newest: u64,
     /// The entry with the largest number, which may not be in `decided` yet.
     newest_entry: Option<EntryFingerprint>,
+    last_pruned: Option<PrunedEntry>,
 }
 
 /// What follows a cursor, and the next cursor.
@@ -196,6 +200,7 @@ async fn read_sqlite_head(session: &mut Session) -> Result<FeedHead, StoreError>
         pruned: LogNumbers::all_up_to(oldest.saturating_sub(1)).union(&skipped),
         newest,
         newest_entry: parse_fingerprint(&ends)?,
+        last_pruned: PrunedEntry::from_row(&ends)?,
     })
 }
 

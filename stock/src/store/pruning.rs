@@ -10,7 +10,7 @@ use super::db::row::Row;
 use super::db::session::Session;
 use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::feed::pruned::PruningLedger;
-use super::feed::{FeedHead, LogNumbers};
+use super::feed::{FeedHead, LogNumbers, PrunedEntry};
 use super::records::writes::{Baseline, baselines_statement};
 use super::{Store, StoreError, WritePace, log};
 use crate::domain::operation::StockKey;
@@ -165,7 +165,16 @@ async fn delete_entries(
         .execute(baselines_statement(baselines.collect()))
         .await?;
     let ids = Vec::from_iter(entries.iter().map(|old| old.id));
-    session.execute(log::delete_statement(&ids)).await
+    let deleted = session.execute(log::delete_statement(&ids)).await?;
+    if deleted > 0
+        && let Some(last) = entries.last()
+        && let Some(created_at) = last.created_at
+    {
+        session
+            .run(&PrunedEntry::statements(last.id, created_at))
+            .await?;
+    }
+    Ok(deleted)
 }
 
 /// Returns the database's current time or this machine's, whichever is earlier, and warns if they

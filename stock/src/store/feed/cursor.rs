@@ -4,17 +4,21 @@
 //! its newest entry, which an entry with a reused number does not share.
 
 use std::fmt;
+use std::time::SystemTime;
 
 use super::FeedHead;
 use super::data_loss::find_fingerprint;
 use super::numbers::{LogNumbers, parse_number};
+use crate::store::db::row::Row;
+use crate::store::db::statement::Statement;
+use crate::store::facts::{since_epoch, upsert_fact};
 use crate::store::{Store, StoreError};
 
 /// Separates the numbers from the time. No gap starts at 0, and this form keeps a cursor within the
 /// pattern that generated clients check.
 const TIME_SEPARATOR: &str = ",0-";
 
-/// The time of an entry that is not in the log.
+/// The time of an entry of which the database knows nothing.
 const NO_ENTRY: u64 = 0;
 
 /// A position in the change feed. The default is its start, before the first change.
@@ -41,6 +45,31 @@ pub(crate) enum CursorFault {
     Restored,
     #[error("changes after the cursor were pruned")]
     Pruned,
+}
+
+/// The entry that was pruned last. Its time stays in the database, because the cursor of a consumer
+/// that has caught up ends with it.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::store) struct PrunedEntry {
+    id: u64,
+    time: u64,
+}
+
+impl PrunedEntry {
+    /// The statements that make this entry the last pruned one.
+    pub(in crate::store) fn statements(id: u64, created_at: SystemTime) -> [Statement<'static>; 2] {
+        let time = u64::try_from(since_epoch(created_at).as_micros()).unwrap_or(NO_ENTRY);
+        [
+            upsert_fact("pruned_id", id),
+            upsert_fact("pruned_time", time),
+        ]
+    }
+
+    pub(super) fn from_row(row: &Row) -> Result<Option<Self>, StoreError> {
+        let id = row.optional_unsigned("pruned_id")?;
+        let time = row.optional_unsigned("pruned_time")?;
+        Ok(id.zip(time).map(|(id, time)| Self { id, time }))
+    }
 }
 
 impl ChangeCursor {
@@ -81,8 +110,13 @@ impl FeedHead {
         match self.newest_entry {
             Some(entry) if number < entry.id => None,
             Some(entry) if number == entry.id => Some(entry.created_at),
-            _ => Some(NO_ENTRY),
+            _ => Some(self.time_of_missing(number)),
         }
+    }
+
+    fn time_of_missing(&self, number: u64) -> u64 {
+        let pruned = self.last_pruned.filter(|entry| entry.id == number);
+        pruned.map_or(NO_ENTRY, |entry| entry.time)
     }
 }
 
@@ -150,9 +184,15 @@ impl Store {
 
     async fn time_of_entry(&self, number: u64) -> Result<u64, StoreError> {
         let mut session = self.reads.acquire_session().await?;
-        let entry = find_fingerprint(&mut session, number).await?;
+        let time = match find_fingerprint(&mut session, number).await? {
+            Some(entry) => entry.created_at,
+            None => self
+                .stored_head(&mut session)
+                .await?
+                .time_of_missing(number),
+        };
         session.return_to_pool();
-        Ok(entry.map_or(NO_ENTRY, |entry| entry.created_at))
+        Ok(time)
     }
 }
 

@@ -24,7 +24,9 @@
 //! entries. While consumers wait, the instance moves it more often, once for all of them.
 
 use super::data_loss::parse_fingerprint;
-use super::{FeedHead, LogNumbers, MAX_GAPS_IN_HEAD, parse_number_set, pruned, writers};
+use super::{
+    FeedHead, LogNumbers, MAX_GAPS_IN_HEAD, PrunedEntry, parse_number_set, pruned, writers,
+};
 use crate::failpoint::planted;
 use crate::store::StoreError;
 use crate::store::db::row::Row;
@@ -65,6 +67,7 @@ pub(super) async fn read(session: &mut Session) -> Result<FeedHead, StoreError> 
             .map_or(0, |entry| entry.id)
             .max(decided.newest()),
         newest_entry,
+        last_pruned: PrunedEntry::from_row(&row)?,
         decided,
         pruned,
     })
@@ -76,16 +79,14 @@ pub(super) async fn advance(
     stored: FeedHead,
     earlier: &FeedHead,
 ) -> Result<FeedHead, StoreError> {
-    let newest = stored.newest;
-    let decided = add_committed_and_unused_numbers(session, stored.decided, newest).await?;
+    let decided = add_committed_and_unused_numbers(session, stored.decided, stored.newest).await?;
     if decided != earlier.decided {
         store_head(session, &decided).await?;
     }
     Ok(FeedHead {
         pruned: pruned::read_pruned_numbers(session, &decided).await?,
         decided,
-        newest,
-        newest_entry: stored.newest_entry,
+        ..stored
     })
 }
 

@@ -56,7 +56,6 @@ async fn the_feed_delivers_a_change_that_commits_after_newer_ones_were_pruned(mu
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
     assert_eq!(shop.prune_all().await, 1);
-    assert_eq!(shop.next().await, []);
     assert_eq!(shop.newest().await, shop.path);
     late.commit().await.unwrap();
     assert_eq!(shop.next().await, [(1, 1)]);

@@ -103,7 +103,7 @@ impl Shared {
             // Another instance has cleared the cache in Redis, so clear this in-process cache too.
             // Clearing also changes the generation number in Redis, which the next heartbeat
             // fetches.
-            Some(CacheMessage::Cleared) => self.clear(),
+            Some(CacheMessage::Cleared) => self.local.clear(),
             None => tracing::debug!(message, "ignoring a message that names no change"),
         }
     }
@@ -112,22 +112,18 @@ impl Shared {
     pub(super) fn clear_if_new_generation(&self, generation: u64) {
         if generation > self.redis.generation() {
             // NOTE: clear first, so that no queued record is still current in the new generation.
-            self.clear();
+            self.local.clear();
             self.redis.adopt_generation(generation);
+            tracing::info!(generation, "the cache has a new generation");
         }
     }
 
     /// Drops all records and versions now, and has all instances drop theirs with the next
     /// heartbeat.
     pub(super) fn clear_everywhere(&self) {
-        self.clear();
+        self.local.clear();
         self.local.forget_versions();
         self.data_losses.fetch_add(1, Ordering::SeqCst);
-    }
-
-    fn clear(&self) {
-        tracing::info!("the cache was cleared");
-        self.local.clear();
     }
 }
 

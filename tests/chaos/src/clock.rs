@@ -1,7 +1,7 @@
 //! One clock for all processes: nanoseconds since the start of the machine, including suspension.
 //! Leases use the same clock, and no fault changes it.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustix::time::{ClockId, clock_gettime};
 
@@ -16,6 +16,13 @@ pub(crate) fn now() -> Nanos {
         u64::try_from(time.tv_nsec).unwrap_or(0),
     );
     seconds * 1_000_000_000 + nanos
+}
+
+/// A past moment in microseconds since 1970, as the database's clock showed it.
+pub(crate) fn unix_micros(moment: Nanos) -> i64 {
+    let then = SystemTime::now() - Duration::from_nanos(now().saturating_sub(moment));
+    let since_epoch = then.duration_since(UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(since_epoch.as_micros()).unwrap_or(i64::MAX)
 }
 
 /// A duration in nanoseconds.

@@ -5,8 +5,9 @@
 use std::collections::BTreeMap;
 
 use super::once::EXPIRY;
+use crate::clock::unix_micros;
 use crate::record::{Asked, History, Logged};
-use crate::requests::{Call, Key};
+use crate::requests::{Call, Checkout, Key};
 
 /// The name under which the units of operations without an order are counted. The database has no
 /// hold for them.
@@ -17,23 +18,18 @@ const NO_ORDER: &str = "no order";
 struct Holding {
     locked: i64,
     reserved: i64,
-    /// When the locked units expire, by the database's clock.
-    ends: Option<i64>,
 }
 
 pub(super) fn check(history: &History) -> Vec<String> {
     let mut broken = Vec::new();
     let mut holdings: BTreeMap<(&str, Key), Holding> = BTreeMap::new();
-    let cart_times = cart_times(history);
     for entry in &history.logged {
         let order = entry.order.as_deref().unwrap_or(NO_ORDER);
         let holding = holdings.entry((order, entry.key)).or_default();
         broken
             .extend(follow(holding, entry).map(|what| format!("{order} of {}: {what}", entry.key)));
-        if let Some(seconds) = cart_times.get(entry.request_id.as_str()) {
-            holding.ends = Some(entry.at + seconds * 1_000_000);
-        }
     }
+    broken.extend(early_expiries(history));
     broken.extend(other_than_held(history, &holdings));
     broken.extend(other_than_levels(history, &holdings));
     if !history
@@ -46,15 +42,54 @@ pub(super) fn check(history: &History) -> Vec<String> {
     broken
 }
 
-/// The seconds of each request that sets a cart. A line that shrinks gets that time too, but its
-/// entry does not show it.
-fn cart_times(history: &History) -> BTreeMap<&str, i64> {
+/// The holds that have expired before the time that they were last given.
+fn early_expiries(history: &History) -> Vec<String> {
+    let times = times_of_holds(history);
+    let early = |entry: &Logged| {
+        let order = entry.order.as_deref().unwrap_or(NO_ORDER);
+        let given = times.range((order, entry.key, 0)..=(order, entry.key, entry.at));
+        let ends = given.last().map(|(_, ends)| *ends);
+        let (key, at) = (entry.key, entry.at);
+        ends.is_none_or(|ends| at < ends)
+            .then(|| format!("{order} of {key}: ended by itself at {at}, and had until {ends:?}"))
+    };
+    let entries = history.logged.iter();
+    let expiries = entries.filter(|entry| entry.request_id.starts_with(EXPIRY));
+    expiries.filter_map(early).collect()
+}
+
+/// Until when each hold must last, by its order, its record, and the time of the entry that says
+/// so.
+///
+/// The seconds count from a moment between the sending of a request and its entries. A cart gives
+/// them to all its lines, also to those that shrink or are not logged.
+fn times_of_holds(history: &History) -> BTreeMap<(&str, Key, i64), i64> {
+    let ops = history.ops.iter();
+    let ops = BTreeMap::from_iter(ops.filter_map(|op| Some((op.asked.id()?, op))));
     let mut times = BTreeMap::new();
-    for op in &history.ops {
-        if let Asked::Checkout(checkout) = &op.asked
-            && let Call::SetCart { seconds, .. } = checkout.call
-        {
-            times.insert(checkout.id.as_str(), i64::from(seconds));
+    for entry in &history.logged {
+        let (Some(order), Some(op)) = (&entry.order, ops.get(&*entry.request_id)) else {
+            continue;
+        };
+        let (keys, seconds) = match (&op.asked, entry.expires_in) {
+            (
+                Asked::Checkout(Checkout {
+                    call: Call::SetCart { cart, seconds },
+                    ..
+                }),
+                _,
+            ) => (
+                cart.keys().copied().map(Key::of).collect(),
+                (*seconds).into(),
+            ),
+            (_, Some(seconds)) => (vec![entry.key], seconds),
+            _ => continue,
+        };
+        let ends = unix_micros(op.at) + seconds * 1_000_000;
+        for key in keys {
+            // Requests that share a transaction have one time, so either may have come last.
+            let time = times.entry((&**order, key, entry.at)).or_insert(ends);
+            *time = ends.min(*time);
         }
     }
     times
@@ -66,10 +101,8 @@ fn follow(holding: &mut Holding, entry: &Logged) -> Option<String> {
         action,
         quantity: n,
         version,
-        at,
         ..
     } = entry;
-    let ends_by_itself = entry.request_id.starts_with(EXPIRY);
     let (locked, reserved) = match action.as_str() {
         "lock" => (*n, 0),
         "unlock" => (-n, 0),
@@ -77,23 +110,14 @@ fn follow(holding: &mut Holding, entry: &Logged) -> Option<String> {
         "add" | "reset" => (0, 0),
         _ => (0, -n),
     };
-    let too_early = ends_by_itself && holding.ends.is_none_or(|ends| *at < ends);
-    let ended = format!("ended by itself at {at}, and had until {:?}", holding.ends);
     holding.locked += locked;
     holding.reserved += reserved;
-    if action == "lock" {
-        holding.ends = entry
-            .expires_in
-            .map(|seconds| at + seconds * 1_000_000)
-            .or(holding.ends);
-    }
-    if holding.locked < 0 || holding.reserved < 0 {
-        return Some(format!(
+    (holding.locked < 0 || holding.reserved < 0).then(|| {
+        format!(
             "version {version}, {action} {n}, leaves {} locked, {} reserved",
             holding.locked, holding.reserved
-        ));
-    }
-    too_early.then_some(ended)
+        )
+    })
 }
 
 /// Compares the holds in the database with those from the log.

@@ -35,10 +35,18 @@ pub(crate) fn differences(
                 found.extend(differences(&format!("{place}[{index}]"), old, new, varying));
             }
         }
+        _ if is_cursor_with_time(recorded, present) => {}
         _ if recorded != present => found.push(format!("{place} is {present}, and was {recorded}")),
         _ => {}
     }
     found
+}
+
+/// Whether `present` is the recorded cursor of the feed, followed by the time that releases up to
+/// 0.2.0 did not give it. The id of an event is such a cursor too, but is recorded as a number.
+fn is_cursor_with_time(recorded: &Value, present: &Value) -> bool {
+    let cursor = present.as_str().and_then(|text| text.split_once(",0-"));
+    cursor.is_some_and(|(numbers, _time)| numbers == recorded.to_string().trim_matches('"'))
 }
 
 #[cfg(test)]
@@ -65,5 +73,12 @@ mod tests {
             let expected = format!("answer.items{difference}");
             assert_eq!(compare(json!({ "items": present })), [expected]);
         }
+    }
+
+    #[test]
+    fn a_recorded_cursor_may_gain_a_time_but_must_keep_its_numbers() {
+        let compare = |present| differences("cursor", &json!("81,5-6"), &json!(present), &[]);
+        assert_eq!(compare("81,5-6,0-1799418632207000").len(), 0);
+        assert_eq!(compare("81,0-1799418632207000").len(), 1);
     }
 }

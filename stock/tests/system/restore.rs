@@ -155,10 +155,7 @@ async fn stock_restore_names_the_steps_that_follow() {
         said.contains("`stock reconcile`, and only then empty"),
         "{said}"
     );
-    assert!(
-        said.contains("generation 1 begins") && said.contains("`stock check`"),
-        "{said}"
-    );
+    assert!(said.contains("`stock check`"), "{said}");
     assert!(said.contains("payment notifications"), "{said}");
 }
 

@@ -8,7 +8,7 @@ use super::waits::Waits;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{OrderId, Request, ResidentAccess};
-use crate::domain::unit_of_work::short_lines::LineShortage;
+use crate::domain::unit_of_work::rejection::LineShortage;
 use crate::domain::unit_of_work::{Answer, Rejection, RejectionWithLine};
 use crate::store::conflict::ConflictCause;
 

@@ -17,7 +17,7 @@ use crate::domain::levels::{LevelsError, StockLevels};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::Request;
-use crate::domain::unit_of_work::short_lines::LineShortage;
+use crate::domain::unit_of_work::rejection::LineShortage;
 use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::engine::{JobError, JobResult};
 

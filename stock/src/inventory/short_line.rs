@@ -2,7 +2,7 @@
 
 use crate::domain::operation::StockKey;
 use crate::domain::sku::Sku;
-use crate::domain::unit_of_work::short_lines::LineShortage;
+use crate::domain::unit_of_work::rejection::LineShortage;
 use crate::engine::JobError;
 
 /// A line that asks for more units than it can have. See [`Error::short`](super::Error::short).

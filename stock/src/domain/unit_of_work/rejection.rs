@@ -1,6 +1,5 @@
 //! Why a request was not applied.
 
-use super::short_lines::LineShortage;
 use crate::domain::code::Code;
 use crate::domain::hold::RejectionReason;
 use crate::domain::operation::StockKey;
@@ -112,5 +111,29 @@ impl From<Rejection> for RejectionWithLine {
             line: None,
             further_shortages: Box::default(),
         }
+    }
+}
+
+/// A line that asks for more units than it can have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LineShortage {
+    /// The index of the line in its request.
+    pub(crate) index: usize,
+    pub(crate) key: StockKey,
+    /// The largest quantity that the line can have, if the other short lines get theirs.
+    pub(crate) available: u64,
+}
+
+impl LineShortage {
+    /// Returns `None` if the line was rejected for another reason.
+    pub(crate) fn of(index: usize, rejection: &Rejection) -> Option<Self> {
+        let Rejection::NotAllowed { key, reason } = rejection else {
+            return None;
+        };
+        Some(Self {
+            index,
+            key: *key,
+            available: reason.available()?,
+        })
     }
 }

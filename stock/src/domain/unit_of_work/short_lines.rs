@@ -1,32 +1,8 @@
 //! Finds all lines of a lock that lack units, so that one rejection can name them.
 
-use super::rejection::{Rejection, RejectionWithLine};
-use crate::domain::operation::{Quantity, StockKey};
+use super::rejection::{LineShortage, Rejection, RejectionWithLine};
+use crate::domain::operation::Quantity;
 use crate::domain::request::Change;
-
-/// A line that asks for more units than it can have.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LineShortage {
-    /// The index of the line in its request.
-    pub(crate) index: usize,
-    pub(crate) key: StockKey,
-    /// The largest quantity that the line can have, if the other short lines get theirs.
-    pub(crate) available: u64,
-}
-
-impl LineShortage {
-    /// Returns `None` if the line was rejected for another reason.
-    pub(crate) fn of(index: usize, rejection: &Rejection) -> Option<Self> {
-        let Rejection::NotAllowed { key, reason } = rejection else {
-            return None;
-        };
-        Some(Self {
-            index,
-            key: *key,
-            available: reason.available()?,
-        })
-    }
-}
 
 /// Calls `lock` for each line and its index, and returns the first rejection.
 ///

@@ -1,4 +1,4 @@
-//! Keeps Redis up to date with the log, whoever has written it.
+//! Keeps Redis up to date with the log, including the changes of processes without Redis.
 //!
 //! Redis has one cursor of the change feed, the *mark*, and has every change up to it. Each
 //! instance takes a step once a second: it writes the records that have changed since, and moves

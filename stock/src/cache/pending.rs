@@ -9,7 +9,7 @@ use super::redis::RecordWrite;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 
-/// The maximum number of queued writes. Further changes reach Redis only through the log.
+/// The maximum number of queued writes. Further changes reach Redis through the log.
 const MAX_PENDING_WRITES: usize = 100_000;
 
 /// A write that waits for Redis.

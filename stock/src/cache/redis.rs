@@ -130,8 +130,8 @@ impl RedisLevel {
         Some((stored, keys.iter().zip(records).map(record).collect()))
     }
 
-    /// Writes records, except those of which Redis has a newer version. Returns false without
-    /// writing anything if Redis has another generation or owner.
+    /// Writes each record unless Redis has a newer version. Returns false, and writes nothing, if
+    /// Redis has another generation or owner.
     pub(super) async fn write(
         &self,
         connection: &mut MultiplexedConnection,

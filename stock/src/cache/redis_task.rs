@@ -166,7 +166,7 @@ async fn send_pending_writes_forever(
 }
 
 /// Lets a write expire if its record was read before a clear or an outage. The mark may have passed
-/// a newer version since, of which Redis keeps no trace.
+/// a newer version since then, which Redis no longer has.
 fn checked_write(
     shared: &Shared,
     &PendingWrite { mut write, stamp }: &PendingWrite,

@@ -171,7 +171,7 @@ impl Store {
         if !read.is_empty() && !after.numbers.covers(&self.pruned_by_now(head).await?) {
             return Ok(Err(CursorFault::Pruned));
         }
-        let next = self.cursor_with(after.numbers.union(read), head).await?;
+        let next = self.cursor_after(after, read, head).await?;
         Ok(Ok(FeedPage { items, next }))
     }
 

@@ -2,21 +2,28 @@
 //!
 //! A database that has gone back in time uses its numbers again. So a cursor also has the time of
 //! its newest entry, which an entry with a reused number does not share.
+//!
+//! Entries commit out of order, so a loss can spare the newest one and take some before it. Their
+//! numbers then look unused. So a cursor also counts the unused ones among its recent numbers.
 
 use std::fmt;
 use std::time::SystemTime;
 
 use super::FeedHead;
 use super::data_loss::find_fingerprint;
+use super::head::count_committed;
 use super::numbers::{LogNumbers, parse_number};
 use crate::store::db::row::Row;
 use crate::store::db::statement::Statement;
 use crate::store::facts::{since_epoch, upsert_fact};
 use crate::store::{Store, StoreError};
 
-/// Separates the numbers from the time. No gap starts at 0, and this form keeps a cursor within the
+/// Separates the parts of a cursor. No gap starts at 0, and this form keeps a cursor within the
 /// pattern that generated clients check.
-const TIME_SEPARATOR: &str = ",0-";
+const SEPARATOR: &str = ",0-";
+
+/// How many of a cursor's numbers count as recent. Each check of the cursor reads their entries.
+const RECENT_NUMBERS: u64 = 500;
 
 /// The time of an entry of which the database knows nothing.
 const NO_ENTRY: u64 = 0;
@@ -32,6 +39,8 @@ pub struct ChangeCursor {
     /// When the entry with the newest number was written, in microseconds since 1970. The start of
     /// the feed has no time, and neither have the cursors of versions up to 0.2.0.
     time: Option<u64>,
+    /// How many of the recent numbers never had an entry. The text leaves out 0.
+    unused: u64,
 }
 
 /// Why the log cannot be read from a cursor.
@@ -75,22 +84,31 @@ impl PrunedEntry {
 impl ChangeCursor {
     /// Parses a cursor. Returns `None` if the service could not have produced this string.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (numbers, time) = match text.split_once(TIME_SEPARATOR) {
-            Some((numbers, time)) => (numbers, Some(parse_number(time)?)),
-            None => (text, None),
+        let mut parts = text.splitn(3, SEPARATOR);
+        let numbers = LogNumbers::parse(parts.next()?)?;
+        let time = match parts.next() {
+            Some(time) => Some(parse_number(time)?),
+            None => None,
         };
-        let numbers = LogNumbers::parse(numbers)?;
-        Some(Self { numbers, time })
+        let unused = parts.next().map_or(Some(0), parse_number)?;
+        Some(Self {
+            numbers,
+            time,
+            unused,
+        })
     }
 }
 
 impl fmt::Display for ChangeCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.numbers)?;
-        match self.time {
-            Some(time) => write!(f, "{TIME_SEPARATOR}{time}"),
-            None => Ok(()),
+        if let Some(time) = self.time {
+            write!(f, "{SEPARATOR}{time}")?;
         }
+        if self.unused > 0 {
+            write!(f, "{SEPARATOR}{}", self.unused)?;
+        }
+        Ok(())
     }
 }
 
@@ -103,6 +121,12 @@ impl FeedHead {
     /// How many numbers of the head the cursor lacks.
     pub(crate) fn distance_from(&self, cursor: &ChangeCursor) -> u64 {
         self.decided.without(&cursor.numbers).len()
+    }
+
+    /// The recent ones of these numbers, without those that were pruned.
+    fn recent_of(&self, numbers: &LogNumbers) -> LogNumbers {
+        let older = LogNumbers::all_up_to(numbers.newest().saturating_sub(RECENT_NUMBERS));
+        numbers.without(&older).without(&self.pruned)
     }
 
     /// The time of an entry, if the head knows it without a query.
@@ -126,8 +150,20 @@ impl Store {
         self.cursor_with(head.decided.clone(), head).await
     }
 
-    /// Returns a cursor with these numbers, which the head must have reached.
-    pub(super) async fn cursor_with(
+    /// Adds numbers of the head to a cursor that has no [fault](Self::cursor_fault).
+    pub(super) async fn cursor_after(
+        &self,
+        cursor: &ChangeCursor,
+        read: &LogNumbers,
+        head: &FeedHead,
+    ) -> Result<ChangeCursor, StoreError> {
+        if read.is_empty() && cursor.time.is_some() {
+            return Ok(cursor.clone());
+        }
+        self.cursor_with(cursor.numbers.union(read), head).await
+    }
+
+    async fn cursor_with(
         &self,
         numbers: LogNumbers,
         head: &FeedHead,
@@ -139,8 +175,11 @@ impl Store {
             Some(time) => time,
             None => self.time_of_entry(numbers.newest()).await?,
         };
-        let time = Some(time);
-        Ok(ChangeCursor { numbers, time })
+        Ok(ChangeCursor {
+            time: Some(time),
+            unused: self.count_without_entry(&head.recent_of(&numbers)).await?,
+            numbers,
+        })
     }
 
     /// Returns why the log cannot be read from this cursor, if there is a reason.
@@ -155,9 +194,12 @@ impl Store {
             Some(CursorFault::Restored)
         } else if !cursor.numbers.covers(&head.pruned) {
             Some(CursorFault::Pruned)
-        } else {
-            let is_lost = self.has_lost_newest_entry_of(cursor, head).await?;
+        } else if let Some(time) = cursor.time {
+            let is_lost = self.has_lost_newest_entry_of(cursor, time, head).await?
+                || self.has_lost_recent_entry_of(cursor, head).await?;
             is_lost.then_some(CursorFault::Restored)
+        } else {
+            None
         })
     }
 
@@ -165,12 +207,10 @@ impl Store {
     async fn has_lost_newest_entry_of(
         &self,
         cursor: &ChangeCursor,
+        time: u64,
         head: &FeedHead,
     ) -> Result<bool, StoreError> {
         let newest = cursor.numbers.newest();
-        let Some(time) = cursor.time else {
-            return Ok(false);
-        };
         // The head may be older than a prune, so it can only confirm a cursor.
         if head.known_time_of(newest) == Some(time) {
             return Ok(false);
@@ -180,6 +220,32 @@ impl Store {
             NO_ENTRY => !self.pruned_by_now(head).await?.contains(newest),
             _ => true,
         })
+    }
+
+    /// Whether more of the cursor's recent numbers lack an entry than were unused or pruned.
+    async fn has_lost_recent_entry_of(
+        &self,
+        cursor: &ChangeCursor,
+        head: &FeedHead,
+    ) -> Result<bool, StoreError> {
+        let recent = head.recent_of(&cursor.numbers);
+        let missing = self.count_without_entry(&recent).await?;
+        if missing <= cursor.unused {
+            return Ok(false);
+        }
+        // NOTE: read the pruned numbers after the count, so that they include all that it missed.
+        let kept = recent.without(&self.pruned_by_now(head).await?);
+        Ok(missing - cursor.unused > recent.len() - kept.len())
+    }
+
+    async fn count_without_entry(&self, numbers: &LogNumbers) -> Result<u64, StoreError> {
+        if numbers.is_empty() || !self.log_can_have_gaps() {
+            return Ok(0);
+        }
+        let mut session = self.reads.acquire_session().await?;
+        let entries = count_committed(&mut session, numbers).await?;
+        session.return_to_pool();
+        Ok(numbers.len() - entries)
     }
 
     async fn time_of_entry(&self, number: u64) -> Result<u64, StoreError> {
@@ -202,10 +268,23 @@ mod tests {
 
     #[test]
     fn a_feed_cursor_keeps_its_text_with_or_without_a_time() {
-        for text in ["0", "13", "6,1-2,5-5", "13,0-0", "6,1-2,0-1799418637123456"] {
+        for text in [
+            "0",
+            "6,1-2,5-5",
+            "13,0-0",
+            "6,1-2,0-1799418637123456",
+            "6,0-9,0-2",
+        ] {
             assert_eq!(ChangeCursor::parse(text).unwrap().to_string(), text);
         }
-        for text in [",0-1", "6,0-", "6,0-x", "6,0-1,0-1", "6,0-1,2-3"] {
+        for text in [
+            ",0-1",
+            "6,0-",
+            "6,0-x",
+            "6,0-1,0-",
+            "6,0-1,0-1,0-1",
+            "6,0-1,2-3",
+        ] {
             assert_eq!(ChangeCursor::parse(text), None, "{text}");
         }
     }

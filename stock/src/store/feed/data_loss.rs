@@ -10,8 +10,8 @@
 //! cleared too. The caches are also cleared when a connection reaches a different server, because
 //! they can know of commits that are not in the head yet.
 //!
-//! If no process sees the loss, the numbers are used again, and each cursor finds that out from
-//! [the time of its newest entry](super::cursor).
+//! If no process sees the loss, the numbers are used again, and each [cursor](super::cursor)
+//! finds that out by itself.
 
 use super::pruned::PruningLedger;
 use super::{FeedHead, LogNumbers, read_sqlite_head};

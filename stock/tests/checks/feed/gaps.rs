@@ -25,6 +25,26 @@ async fn the_feed_delivers_a_change_committed_out_of_order_exactly_once(mut shop
     assert_eq!(shop.next().await, []);
 }
 
+/// A dump or a replica can have the newest entry, and lack an earlier one that committed later.
+#[apply(on_every_server)]
+async fn a_cursor_gets_410_after_a_loss_that_spares_its_newest_entry(mut shop: Followed) {
+    shop.uncommitted_changes(1).await.rollback().await;
+    let late = shop.uncommitted_changes(1).await;
+    shop.add(2).await;
+    assert_eq!(shop.next().await, [(2, 1)]);
+    let before_loss = shop.path.clone();
+    late.commit().await.unwrap();
+    assert_eq!(shop.next().await, [(1, 1)]);
+    shop.until_no_gap().await;
+    assert_eq!(shop.next().await, [], "an unused number is no loss");
+
+    let loss = "DELETE FROM product_stock_logs WHERE id = 4";
+    shop.backend.run_sql(loss).await;
+    shop.answer().await.is_problem(410, "changes_pruned");
+    shop.path = before_loss;
+    assert_eq!(shop.next().await, []);
+}
+
 #[apply(on_every_server)]
 async fn the_feed_delivers_a_late_commit_that_is_larger_than_one_page(mut shop: Followed) {
     let late = shop.uncommitted_changes(2_500).await;

@@ -47,10 +47,11 @@ const SELECT_CUSTOMER_ROWS_FOR_SHARE: Sql = lock_rows_by!("customer", "stock_cus
 /// revision for each of its calls, and the next one needs only the last.
 const SELECT_LAST_ORDER_ROWS_FOR_SHARE: Sql = Sql {
     mysql: concat!("SELECT order_id, position, customer, turn, product_id, most
-        FROM (SELECT order_id AS o, MAX(position) AS p
+        FROM (SELECT ", unhex!(ascii, "wanted"), " AS o,
+                (SELECT position FROM stock_customer_orders FORCE INDEX (PRIMARY)
+                WHERE order_id = ", unhex!(ascii, "wanted"), " ORDER BY position DESC LIMIT 1) AS p
             FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
-            STRAIGHT_JOIN stock_customer_orders FORCE INDEX (PRIMARY) ON order_id = ", unhex!(ascii, "wanted"), "
-            GROUP BY o ORDER BY o LIMIT 1000000000) AS seen
+            ORDER BY o LIMIT 1000000000) AS seen
         STRAIGHT_JOIN stock_customer_orders FORCE INDEX (PRIMARY) ON order_id = seen.o AND position = seen.p
         LOCK IN SHARE MODE"),
     sqlite: concat!("SELECT order_id, position, customer, turn, product_id, most

@@ -1,8 +1,9 @@
 //! Keeps Redis up to date with the log, including the changes of processes without Redis.
 //!
 //! Redis has one cursor of the change feed, the *mark*, and has every change up to it. Each
-//! instance takes a step once a second: it writes the records that have changed since, and moves
-//! the mark. That needs no election, because the next instance finds only the remainder.
+//! instance takes a step once a second: it writes the records that have changed since, unless
+//! their writer has, and moves the mark. That needs no election, because the next instance finds
+//! only the remainder.
 
 use std::time::Instant;
 
@@ -19,9 +20,11 @@ use crate::store::feed::{ChangeCursor, CursorFault, FeedHead};
 /// If the mark lacks more numbers than this, a new generation is cheaper than catching up.
 const MAX_NUMBERS_PER_STEP: u64 = 20_000;
 
-/// Which server has failed a step.
+/// Why a step has not brought Redis up to the head.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StepError {
+    #[error("Redis has got another generation, owner or mark during the step")]
+    Overtaken,
     #[error(transparent)]
     Redis(#[from] RedisError),
     #[error(transparent)]
@@ -44,8 +47,7 @@ impl<'a> LogFollower<'a> {
         }
     }
 
-    /// Brings Redis up to the head of the log. If Redis gets another generation or owner meanwhile,
-    /// the mark stays, and the next step does the work.
+    /// Brings Redis up to the head of the log.
     pub(super) async fn step(&mut self) -> Result<(), StepError> {
         // NOTE: read the mark before the head. Otherwise another instance could move it beyond this
         // head, and it would seem to come from another log.
@@ -85,13 +87,15 @@ impl<'a> LogFollower<'a> {
         else {
             return self.start_generation(mark).await;
         };
-        for keys in changed.items.chunks(MAX_WRITES_PER_CALL) {
-            if !self.write_current_records(keys, mark.generation).await? {
-                return Ok(());
+        let redis = &self.shared.redis;
+        for versions in changed.items.chunks(MAX_WRITES_PER_CALL) {
+            let behind = redis.records_behind(&mut self.connection, mark.generation, versions);
+            let keys = behind.await?;
+            if !keys.is_empty() {
+                self.write_current_records(&keys, mark.generation).await?;
             }
         }
         if changed.next != *cursor {
-            let redis = &self.shared.redis;
             redis
                 .move_mark(&mut self.connection, mark, &changed.next)
                 .await?;
@@ -99,15 +103,13 @@ impl<'a> LogFollower<'a> {
         Ok(())
     }
 
-    /// Returns false if Redis has another generation or owner by now.
-    ///
     /// Records that no reader has asked for are written too, because a slow read of an older
     /// version may still be on its way to Redis.
     async fn write_current_records(
         &mut self,
         keys: &[StockKey],
         generation: u64,
-    ) -> Result<bool, StepError> {
+    ) -> Result<(), StepError> {
         let now = Instant::now();
         let write = |row: &StockRow| RecordWrite {
             record: row.record,
@@ -118,9 +120,8 @@ impl<'a> LogFollower<'a> {
         };
         let writes = Vec::from_iter(self.shared.store.read_many(keys).await?.iter().map(write));
         let redis = &self.shared.redis;
-        Ok(redis
-            .write(&mut self.connection, generation, &writes)
-            .await?)
+        let written = redis.write(&mut self.connection, generation, &writes);
+        written.await?.ok_or(StepError::Overtaken)
     }
 
     /// Starts an empty generation, whose mark is the head.
@@ -130,7 +131,8 @@ impl<'a> LogFollower<'a> {
         let generation = redis
             .restart_at_mark(&mut self.connection, mark, &next)
             .await?;
-        self.shared.clear_if_new_generation(generation);
+        self.shared
+            .clear_if_new_generation(generation.ok_or(StepError::Overtaken)?);
         Ok(())
     }
 }

@@ -130,6 +130,26 @@ impl RedisLevel {
         Some((stored, keys.iter().zip(records).map(record).collect()))
     }
 
+    /// Returns the records of which Redis has neither the given version nor a newer one.
+    pub(super) async fn records_behind(
+        &self,
+        connection: &mut MultiplexedConnection,
+        generation: u64,
+        versions: &[(StockKey, u64)],
+    ) -> RedisResult<Vec<StockKey>> {
+        let mut pipeline = redis::pipe();
+        for &(key, _) in versions {
+            pipeline.hget(record_key(generation, key), "version");
+        }
+        // A key that is no record counts as missing, so that a write replaces it.
+        let held: Vec<Value> = pipeline.ignore_errors().query_async(connection).await?;
+        let if_behind = |(&(key, version), held): (&(StockKey, u64), Value)| {
+            let held = redis::from_redis_value::<u64>(held).ok();
+            (held < Some(version)).then_some(key)
+        };
+        Ok(versions.iter().zip(held).filter_map(if_behind).collect())
+    }
+
     /// Writes each record unless Redis has a newer version. Returns false, and writes nothing, if
     /// Redis has another generation or owner.
     pub(super) async fn write(
@@ -184,13 +204,13 @@ impl RedisLevel {
     }
 
     /// Like [`move_mark`](Self::move_mark), and starts a new generation in the same step. Returns
-    /// the generation that Redis has afterwards.
+    /// that generation, or `None` if the mark was not moved.
     pub(super) async fn restart_at_mark(
         &self,
         connection: &mut MultiplexedConnection,
         from: &Mark,
         to: &ChangeCursor,
-    ) -> RedisResult<u64> {
+    ) -> RedisResult<Option<u64>> {
         let mut call = self.mark_call(from, to);
         call.arg(&self.channel)
             .arg(CacheMessage::Cleared.to_string());

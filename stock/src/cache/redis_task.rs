@@ -35,6 +35,9 @@ const STABLE_SESSION_THRESHOLD: Duration = Duration::from_secs(10);
 /// The pause between two steps along the log.
 const STEP_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The pause before a step is repeated, because Redis has changed during it.
+const STEP_RETRY_DELAY: Duration = Duration::from_millis(100);
+
 /// Keeps the cache connected to Redis, reconnecting after each failure.
 ///
 /// # Errors
@@ -123,6 +126,10 @@ async fn follow_log_forever(
         match follower.step().await {
             Ok(()) => {
                 report(true);
+            }
+            Err(StepError::Overtaken) => {
+                sleep(STEP_RETRY_DELAY).await;
+                continue;
             }
             Err(StepError::Redis(error)) => return Err(error),
             Err(StepError::Database(StoreError::Unavailable(_) | StoreError::Conflict(_))) => {}

@@ -28,11 +28,13 @@ mod numbers;
 pub(super) mod pruned;
 mod writers;
 
+use std::collections::BTreeMap;
+
 use self::data_loss::parse_fingerprint;
 use super::db::pool::Pool;
 use super::db::row::Row;
 use super::db::session::Session;
-use super::db::statement::{Sql, Statement, micros, sorted_distinct};
+use super::db::statement::{Sql, Statement, micros};
 use super::log::lists::{parse_logged_entry, select_in_id_range};
 use super::watermark::EntryFingerprint;
 use super::{Store, StoreError};
@@ -59,8 +61,9 @@ const SELECT_SQLITE_LOG_BOUNDS: Sql = Sql::portable(concat!(
     with_newest_entry!(sqlite)
 ));
 
-const SELECT_KEYS_IN_ID_RANGE: Sql = Sql::portable(
-    "SELECT DISTINCT variant_id, warehouse_id FROM product_stock_logs WHERE id >= ? AND id < ?",
+const SELECT_VERSIONS_IN_ID_RANGE: Sql = Sql::portable(
+    "SELECT variant_id, warehouse_id, MAX(version) AS version FROM product_stock_logs
+    WHERE id >= ? AND id < ? GROUP BY variant_id, warehouse_id",
 );
 
 /// How far consumers can read the log.
@@ -141,22 +144,23 @@ impl Store {
         self.finish_page(entries, after, &unread, head).await
     }
 
-    /// Returns all records with an entry that is in the head and not in the cursor. The cursor must
-    /// have no [fault](Self::cursor_fault).
+    /// Returns all records with an entry that is in the head and not in the cursor, each with the
+    /// version of the last such entry. The cursor must have no [fault](Self::cursor_fault).
     pub(crate) async fn records_changed_after(
         &self,
         after: &ChangeCursor,
         head: &FeedHead,
-    ) -> Result<Result<FeedPage<StockKey>, CursorFault>, StoreError> {
+    ) -> Result<Result<FeedPage<(StockKey, u64)>, CursorFault>, StoreError> {
         let unread = head.decided.without(&after.numbers);
-        let mut keys = Vec::new();
+        let parse = |row: &Row| Ok((row.key()?, row.unsigned("version")?));
+        let mut versions = BTreeMap::new();
         for range in unread.ranges() {
             let ends = [range.start.into(), range.end.into()];
-            let select = Statement::new(&SELECT_KEYS_IN_ID_RANGE, ends);
-            keys.extend(self.query_rows(select, Row::key).await?);
+            let select = Statement::new(&SELECT_VERSIONS_IN_ID_RANGE, ends);
+            versions.extend(self.query_rows(select, parse).await?);
         }
-        let keys = sorted_distinct(keys.into_iter());
-        self.finish_page(keys, after, &unread, head).await
+        self.finish_page(Vec::from_iter(versions), after, &unread, head)
+            .await
     }
 
     /// Adds the numbers that were just read to the cursor, unless some of their entries may have

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde_json::json;
+use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use stock::internals::cache;
 use stock::internals::repository::StockRepository as _;
 use stock::{Id, RecordName, StockKey};
@@ -68,6 +69,27 @@ async fn the_cache_starts_over_if_its_mark_is_missing_pruned_or_far_behind() {
         transaction.commit().await.unwrap();
         follows_to(version, in_generation).await;
     }
+}
+
+/// Otherwise a later step would start a new generation, and drop the records that were warmed.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_first_step_that_is_overtaken_is_repeated_before_the_cache_uses_redis() {
+    let (redis, backend) = tokio::join!(RedisServer::start(), Backend::mariadb());
+    let redis = redis.unwrap();
+    let mut blocker = MySqlConnection::connect(&backend.url).await.unwrap();
+    blocker
+        .execute("LOCK TABLES stock_feed WRITE")
+        .await
+        .unwrap();
+    let instance = Instance::new(&backend, &settings(&redis));
+    let waiting = "SELECT 1 FROM information_schema.PROCESSLIST
+        WHERE DB = DATABASE() AND STATE = 'Waiting for table metadata lock'";
+    eventually(async || !backend.run_sql(waiting).await.is_empty()).await;
+    let address = settings(&redis).redis.unwrap();
+    cache::clear(&address).await.unwrap();
+    blocker.close().await.unwrap();
+    assert!(instance.cached.connected(PATIENCE).await);
+    assert_eq!(mark(&redis).await, "0");
 }
 
 #[tokio::test(flavor = "multi_thread")]

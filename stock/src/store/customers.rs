@@ -49,7 +49,8 @@ const SELECT_LAST_ORDER_ROWS_FOR_SHARE: Sql = Sql {
     mysql: concat!("SELECT order_id, position, customer, turn, product_id, most
         FROM (SELECT ", unhex!(ascii, "wanted"), " AS o,
                 (SELECT position FROM stock_customer_orders FORCE INDEX (PRIMARY)
-                WHERE order_id = ", unhex!(ascii, "wanted"), " ORDER BY position DESC LIMIT 1) AS p
+                WHERE order_id = ", unhex!(ascii, "wanted"), "
+                ORDER BY order_id DESC, position DESC LIMIT 1) AS p
             FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
             ORDER BY o LIMIT 1000000000) AS seen
         STRAIGHT_JOIN stock_customer_orders FORCE INDEX (PRIMARY) ON order_id = seen.o AND position = seen.p

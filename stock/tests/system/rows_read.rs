@@ -45,13 +45,16 @@ impl Jobs {
     }
 }
 
-async fn check(tables: Tables) {
-    let url = tables.backend.url.clone();
-    let settings = config(&[
-        ("DATABASE_URL", &url),
+fn settings_for(tables: &Tables) -> Settings {
+    config(&[
+        ("DATABASE_URL", &tables.backend.url),
         ("STOCK_REPOSITORY", "row-lock"),
         ("STOCK_BIND", "127.0.0.1:0"),
-    ]);
+    ])
+}
+
+async fn check(tables: Tables) {
+    let settings = settings_for(&tables);
     let wasteful = Vec::new();
     let mut jobs = Jobs { tables, wasteful };
     expiry(&mut jobs).await;
@@ -63,6 +66,7 @@ async fn check(tables: Tables) {
     changes(&mut jobs, &client).await;
     limits(&mut jobs, &client).await;
     till(&mut jobs, &client).await;
+    cart(&mut jobs, &client).await;
 
     let store = jobs.tables.backend.store.clone();
     let pruned = jobs
@@ -310,6 +314,17 @@ async fn till(jobs: &mut Jobs, client: &Client) {
     }
 }
 
+/// A cart with 15,000 revisions.
+async fn cart(jobs: &mut Jobs, client: &Client) {
+    let revisions = "INSERT INTO stock_customer_orders (order_id, position, customer)
+        SELECT 'cart long', id, 'no customer' FROM product_stocks WHERE id <= 15000";
+    jobs.tables.backend.run_sql(revisions).await;
+    jobs.tables.checkpoint().await;
+    let body = json!({"replace": true, "lines": [{"variant_id": 15_000, "quantity": 1}]});
+    let path = "/v1/orders/long/lock";
+    jobs.run(path, 1, client.post(path, body)).await.ok();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn no_request_or_background_job_scans_large_tables_on_mariadb() {
     check(Tables::mariadb(120_000).await).await;
@@ -338,8 +353,18 @@ mod containers {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn pruning_large_baskets_reads_few_rows_for_each_entry_on_mysql() {
-        pruning_baskets(&Tables::mysql(16_000).await).await;
+    async fn pruning_large_baskets_and_setting_a_long_cart_read_few_rows_on_mysql() {
+        let tables = Tables::mysql(16_000).await;
+        pruning_baskets(&tables).await;
+
+        let (service, _instance) = open(&settings_for(&tables), Mode::Service).await;
+        let wasteful = Vec::new();
+        let mut jobs = Jobs { tables, wasteful };
+        let client = Client::new(service.url());
+        // The first reading of the feed's head must not count towards the cart.
+        client.get("/v1/changes").await.ok();
+        cart(&mut jobs, &client).await;
+        assert_eq!(jobs.wasteful, Vec::<String>::new());
     }
 
     #[tokio::test(flavor = "multi_thread")]

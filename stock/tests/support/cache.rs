@@ -18,6 +18,8 @@ use tokio::sync::Semaphore;
 use crate::support::backends::Backend;
 use crate::support::records::{make, quantity};
 
+pub(crate) const MARK: &str = "product_stock:mark";
+
 /// A repository that counts reads, and can delay their answers at a gate.
 #[derive(Debug)]
 pub(crate) struct Watched {
@@ -197,6 +199,17 @@ pub(crate) async fn generation(redis: &RedisServer) -> u64 {
         .unwrap()
         .text()
         .map_or(0, |text| text.parse().unwrap())
+}
+
+pub(crate) async fn mark(redis: &RedisServer) -> String {
+    let mark = redis.command(&["GET", MARK]).await.unwrap();
+    mark.text().unwrap_or_default().to_owned()
+}
+
+/// Waits until the mark ends with this log number.
+pub(crate) async fn until_mark_has(redis: &RedisServer, newest: u64) {
+    let start = format!("{newest},");
+    eventually(async || mark(redis).await.starts_with(&start)).await;
 }
 
 /// The key of a record in the present generation.

@@ -6,11 +6,9 @@ use stock::{Inventory, RedisAddress, StockKey};
 use tempfile::TempDir;
 use testkit::{PATIENCE, RedisServer, SqlDatabase, eventually, eventually_within};
 
-use crate::support::cache::{generation, hash, name, settings};
+use crate::support::cache::{generation, hash, mark, name, settings};
 use crate::support::command;
 use crate::support::program::Service;
-
-pub(crate) const MARK: &str = "product_stock:mark";
 
 /// The first instance creates the tables.
 pub(crate) struct CachedShop {
@@ -112,8 +110,7 @@ impl CachedShop {
     pub(crate) async fn until_mark_is_current(&self, service: &Service) {
         eventually(async || {
             let newest = service.client.get("/v1/changes").await.ok();
-            let mark = self.redis.command(&["GET", MARK]).await.unwrap();
-            mark.text() == newest["next_cursor"].as_str()
+            newest["next_cursor"] == mark(&self.redis).await
         })
         .await;
     }

@@ -6,7 +6,7 @@ use stock::internals::instance::instance_of;
 use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, generation, settings, version_in};
+use crate::support::cache::{Instance, generation, settings, until_mark_has, version_in};
 use crate::support::records::make;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -25,7 +25,9 @@ async fn clearing_the_cache_after_a_database_restore_drops_the_newer_versions() 
     for instance in [&first, &second] {
         assert!(instance.cached.flush(PATIENCE).await);
     }
-    // Restores the earlier state of the database.
+    // Restores the earlier state of the database. An older mark would count as pruned, and clear
+    // the cache too early.
+    until_mark_has(&redis, 3).await;
     let variant = key.variant_id;
     backend
         .run_sql(&format!(

@@ -10,16 +10,13 @@ use stock::{Id, RecordName, StockKey};
 use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, generation, settings, version_in};
-use crate::support::cached_shop::{CachedShop, MARK, available};
+use crate::support::cache::{
+    Instance, MARK, generation, hash, mark, name, settings, until_mark_has, version_in,
+};
+use crate::support::cached_shop::{CachedShop, available};
 use crate::support::changes::{add, after, changes};
 use crate::support::followed::{Followed, write_changes};
 use crate::support::records::{lock, make, quantity};
-
-async fn mark(redis: &RedisServer) -> String {
-    let mark = redis.command(&["GET", MARK]).await.unwrap();
-    mark.text().unwrap_or_default().to_owned()
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_cache_gets_a_change_that_commits_after_the_mark_has_passed_its_number() {
@@ -46,8 +43,7 @@ async fn the_cache_starts_over_if_its_mark_is_missing_pruned_or_far_behind() {
         .unwrap();
     let reader = Instance::connected(&backend, &redis).await;
     let follows_to = async |version: u64, in_generation: u64| {
-        let numbers = format!("{},", version + 1);
-        eventually(async || mark(&redis).await.starts_with(&numbers)).await;
+        until_mark_has(&redis, version + 1).await;
         assert_eq!(generation(&redis).await, in_generation);
         eventually(async || reader.read(key).await.record.version == version).await;
     };
@@ -69,6 +65,36 @@ async fn the_cache_starts_over_if_its_mark_is_missing_pruned_or_far_behind() {
         transaction.commit().await.unwrap();
         follows_to(version, in_generation).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_step_writes_only_the_records_that_redis_lacks_or_has_in_an_older_version() {
+    let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
+    let silent = backend.row_lock();
+    let mut keys = Vec::new();
+    for _ in 0..4 {
+        keys.push(make(&*silent, 10).await);
+    }
+    let _follower = Instance::connected(&backend, &redis).await;
+    let [current, older, foreign, _missing] = keys[..] else {
+        unreachable!()
+    };
+    let current = name(&redis, current).await;
+    for command in [
+        &["HSET", &current, "version", "1"][..],
+        &["HSET", &name(&redis, older).await, "version", "0"],
+        &["SET", &name(&redis, foreign).await, "no hash"],
+    ] {
+        redis.command(command).await.unwrap();
+    }
+    for key in &keys {
+        silent.change(lock(*key, 1)).await.unwrap();
+    }
+    until_mark_has(&redis, 8).await;
+    for key in keys {
+        assert_eq!(version_in(&redis, key).await, Some(1));
+    }
+    assert_eq!(hash(&redis, &current).await.len(), 1, "it was written");
 }
 
 /// Otherwise a later step would start a new generation, and drop the records that were warmed.
@@ -104,7 +130,8 @@ async fn a_record_that_was_read_before_a_clear_is_not_cached_after_it() {
     eventually(async || slow.repository.reads() > 0).await;
 
     silent.change(lock(key, 1)).await.unwrap();
-    eventually(async || version_in(&redis, key).await == Some(1)).await;
+    until_mark_has(&redis, 3).await;
+    assert_eq!(version_in(&redis, key).await, Some(1));
     cache::clear(&settings(&redis).redis.unwrap())
         .await
         .unwrap();

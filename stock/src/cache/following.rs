@@ -2,8 +2,8 @@
 //!
 //! Redis has one cursor of the change feed, the *mark*, and has every change up to it. Each
 //! instance takes a step once a second: it writes the records that have changed since, unless
-//! their writer has, and moves the mark. That needs no election, because the next instance finds
-//! only the remainder.
+//! Redis already has them, and moves the mark. That needs no election, because the next instance
+//! finds only the remainder.
 
 use std::time::Instant;
 
@@ -23,7 +23,7 @@ const MAX_NUMBERS_PER_STEP: u64 = 20_000;
 /// Why a step has not brought Redis up to the head.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StepError {
-    #[error("Redis has got another generation, owner or mark during the step")]
+    #[error("the generation, owner or mark in Redis changed during the step")]
     Overtaken,
     #[error(transparent)]
     Redis(#[from] RedisError),
@@ -96,6 +96,8 @@ impl<'a> LogFollower<'a> {
             }
         }
         if changed.next != *cursor {
+            // Redis has the records, so it does not matter if another instance moves the mark
+            // first.
             redis
                 .move_mark(&mut self.connection, mark, &changed.next)
                 .await?;

@@ -141,7 +141,7 @@ impl RedisLevel {
         for &(key, _) in versions {
             pipeline.hget(record_key(generation, key), "version");
         }
-        // A key that is no record counts as missing, so that a write replaces it.
+        // A key that is not a hash counts as missing, so that a write replaces it.
         let held: Vec<Value> = pipeline.ignore_errors().query_async(connection).await?;
         let if_behind = |(&(key, version), held): (&(StockKey, u64), Value)| {
             let held = redis::from_redis_value::<u64>(held).ok();

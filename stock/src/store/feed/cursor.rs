@@ -39,7 +39,7 @@ pub struct ChangeCursor {
     /// When the entry with the newest number was written, in microseconds since 1970. The start of
     /// the feed has no time, and neither have the cursors of versions up to 0.2.0.
     time: Option<u64>,
-    /// How many of the recent numbers never had an entry. The text leaves out 0.
+    /// How many of the recent numbers never had an entry. The cursor's text omits a count of 0.
     unused: u64,
 }
 

@@ -11,7 +11,6 @@ use std::time::SystemTime;
 
 use super::FeedHead;
 use super::data_loss::find_fingerprint;
-use super::head::count_committed;
 use super::numbers::{LogNumbers, parse_number};
 use crate::store::db::row::Row;
 use crate::store::db::statement::Statement;
@@ -242,9 +241,11 @@ impl Store {
         if numbers.is_empty() || !self.log_can_have_gaps() {
             return Ok(0);
         }
+        let count = format!("SELECT COUNT(*) AS entries {}", numbers.entries_sql());
         let mut session = self.reads.acquire_session().await?;
-        let entries = count_committed(&mut session, numbers).await?;
+        let rows = session.fetch_raw(count).await?;
         session.return_to_pool();
+        let entries = rows.first().map_or(Ok(0), |row| row.unsigned("entries"))?;
         Ok(numbers.len() - entries)
     }
 

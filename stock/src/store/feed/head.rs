@@ -170,16 +170,6 @@ async fn find_committed(session: &mut Session, among: &LogNumbers) -> Result<Vec
         .collect()
 }
 
-/// Counts the committed entries with these numbers. The set must not be empty.
-pub(super) async fn count_committed(
-    session: &mut Session,
-    among: &LogNumbers,
-) -> Result<u64, StoreError> {
-    let text = format!("SELECT COUNT(*) AS entries {}", from_log_sql(among));
-    let rows = session.fetch_raw(text).await?;
-    rows.iter().map(|row| row.unsigned("entries")).sum()
-}
-
 /// Returns the gaps in which the log has no row, not even one of an open transaction.
 async fn gaps_without_rows(
     session: &mut Session,
@@ -204,19 +194,7 @@ async fn gaps_without_rows(
 }
 
 fn select_ids_sql(numbers: &LogNumbers) -> String {
-    format!("SELECT id {} ORDER BY id", from_log_sql(numbers))
-}
-
-/// Builds the end of a query for these numbers in the log. They are inlined as literals, so that
-/// the server scans only these ranges.
-fn from_log_sql(numbers: &LogNumbers) -> String {
-    let ranges: Vec<_> = numbers
-        .ranges()
-        .iter()
-        .map(|range| format!("id BETWEEN {} AND {}", range.start, range.end - 1))
-        .collect();
-    let ranges = ranges.join(" OR ");
-    format!("FROM product_stock_logs FORCE INDEX (PRIMARY) WHERE {ranges}")
+    format!("SELECT id {} ORDER BY id", numbers.entries_sql())
 }
 
 /// Stores the head. Other sessions can see a commit just before it is on disk, but this commit

@@ -119,6 +119,15 @@ impl LogNumbers {
         let ranges = self.ranges.iter();
         Self::from_sorted_ranges(ranges.map(|range| range.start..range.end.min(last + 1)))
     }
+
+    /// The `FROM` and `WHERE` of a query for the entries with these numbers, on MySQL and MariaDB.
+    /// The set must not be empty. Its ranges are inlined, so that the server scans only them.
+    pub(super) fn entries_sql(&self) -> String {
+        let between =
+            |range: &Range<u64>| format!("id BETWEEN {} AND {}", range.start, range.end - 1);
+        let ranges = Vec::from_iter(self.ranges.iter().map(between)).join(" OR ");
+        format!("FROM product_stock_logs FORCE INDEX (PRIMARY) WHERE {ranges}")
+    }
 }
 
 impl fmt::Display for LogNumbers {

@@ -130,7 +130,7 @@ impl RedisLevel {
         Some((stored, keys.iter().zip(records).map(record).collect()))
     }
 
-    /// Returns the records of which Redis has neither the given version nor a newer one.
+    /// Returns the records that Redis lacks, or has in an older version than the given one.
     pub(super) async fn records_behind(
         &self,
         connection: &mut MultiplexedConnection,

@@ -4,7 +4,7 @@
 //! its newest entry, which an entry with a reused number does not share.
 //!
 //! Entries commit out of order, so a loss can spare the newest one and take some before it. Their
-//! numbers then look unused. So a cursor also counts the unused ones among its recent numbers.
+//! numbers then look unused. So a cursor also counts its recent numbers without an entry.
 
 use std::fmt;
 use std::time::SystemTime;

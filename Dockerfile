@@ -8,8 +8,8 @@
 # without BuildKit build every stage before the requested one. The host's C library must not be newer than the image's. For
 # TLS to databases and lock nodes, mount the certificates of the authorities (SSL_CERT_FILE).
 
-ARG BASE=debian:bookworm-slim
-ARG RUST=rust:1.100-slim-bookworm
+ARG BASE=debian:trixie-slim
+ARG RUST=rust:1.100-slim-trixie
 
 FROM ${BASE} AS base
 RUN useradd --system --uid 10001 --home-dir /var/lib/stock --create-home stock

@@ -17,7 +17,7 @@
 # same lock. Nothing is written to disk: a restarted node is empty, and does not vote until the longest lease is over.
 # 192 MB hold the token counters of about a million names.
 x-lock-node: &lock-node
-  image: redis:7
+  image: redis:8
   command: ["redis-server", "--save", "", "--appendonly", "no", "--maxmemory", "192mb", "--maxmemory-policy", "noeviction"]
   restart: unless-stopped
   healthcheck:
@@ -102,7 +102,7 @@ services:
     ports: ["127.0.0.1:${STOCK_2_PORT:-8082}:8080"]
 
   prometheus:
-    image: prom/prometheus:v3.8.0
+    image: prom/prometheus:v3.17.0
     profiles: ["metrics"]
     restart: unless-stopped
     ports: ["127.0.0.1:${PROMETHEUS_PORT:-9090}:9090"]
@@ -119,7 +119,7 @@ services:
   # Normally only a cache. With STOCK_REPOSITORY=resident it also accepts orders: then nothing may be evicted, and orders
   # that are neither on its disk nor in the database can be lost.
   cache:
-    image: redis:7
+    image: redis:8
     command: ["redis-server", "--save", "", "--appendonly", "yes", "--maxmemory-policy", "noeviction"]
     restart: unless-stopped
     ports: ["127.0.0.1:${CACHE_PORT:-6396}:6379"]

@@ -17,14 +17,14 @@ jobs:
       fail-fast: false
       matrix:
         command: [lint, test, test --long]
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     container:
       image: rust:1.100-bookworm
       # Tests kill processes, whose orphans need a parent.
       options: --init
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
         with:
           key: ${{ matrix.command }}
@@ -32,11 +32,11 @@ jobs:
 
   # These tests start containers, so they cannot run inside one.
   containers:
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       # It installs MySQL's mysqlbinlog.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: "cargo xtask test --require containers -- containers::"

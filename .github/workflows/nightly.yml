@@ -16,13 +16,13 @@ jobs:
       fail-fast: false
       matrix:
         check: [features, oldest-dependencies, advisories, beside]
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     container:
       image: rust:1.100-bookworm
       options: --init
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # `beside` builds the last release from the history.
           fetch-depth: 0
@@ -38,10 +38,10 @@ jobs:
       fail-fast: false
       matrix:
         check: [oldest-mysql, oldest-mariadb, newest-mysql, newest-mariadb, slow-tests]
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
         with:
           key: ${{ matrix.check }}
@@ -53,14 +53,14 @@ jobs:
           sudo rm -rf /var/lib/mysql
       # It installs MySQL's mysqlbinlog.
       - if: matrix.check == 'slow-tests'
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
       - run: cargo xtask prerelease ${{ matrix.check }}
 
   macos:
-    runs-on: macos-15
+    runs-on: macos-26
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       - name: The README's first command
         run: cargo run --profile quick -p stock -- demo
@@ -73,7 +73,7 @@ jobs:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/setup
       - name: The README's first command
         run: cargo run --profile quick -p stock -- demo

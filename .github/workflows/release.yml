@@ -20,7 +20,7 @@ jobs:
 
   draft:
     needs: [check, prerelease]
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     permissions:
       contents: write
     steps:
@@ -32,19 +32,17 @@ jobs:
     needs: draft
     strategy:
       matrix:
-        system: [ubuntu-24.04, ubuntu-24.04-arm]
+        system: [ubuntu-26.04, ubuntu-26.04-arm]
     runs-on: ${{ matrix.system }}
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       # Programs built on the runner itself would need its newer glibc.
       - name: Build the archive on Debian 12
-        env:
-          RUSTUP_TOOLCHAIN: 1.100.1
         run: |
-          docker run --rm --env RUSTUP_TOOLCHAIN --volume "$PWD:/build" --workdir /build \
-            "rust:$RUSTUP_TOOLCHAIN-bookworm" cargo xtask archive --tag "$GITHUB_REF_NAME"
+          docker run --rm --volume "$PWD:/build" --workdir /build \
+            rust:1.100-bookworm cargo xtask archive --tag "$GITHUB_REF_NAME"
       - name: Check that the programs need only glibc 2.34
         shell: bash
         run: |
@@ -57,12 +55,12 @@ jobs:
 
   image:
     needs: archive
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     permissions:
       contents: read
       packages: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: |
           image="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/stock:${GITHUB_REF_NAME#v}"
           docker build --tag "$image" .
@@ -73,7 +71,7 @@ jobs:
 
   publish:
     needs: image
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     permissions:
       contents: write
     steps:

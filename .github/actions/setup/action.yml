@@ -7,13 +7,9 @@ inputs:
 runs:
   using: composite
   steps:
-    # The variable overrides rust-toolchain.toml, whose `stable` would bring new lints with each Rust release.
-    - name: Select the Rust version of Cargo.toml
+    - name: Install the Rust of rust-toolchain.toml
       shell: bash
-      run: |
-        version=$(grep '^rust-version' Cargo.toml | cut -d '"' -f 2)
-        rustup toolchain install "$version" --profile minimal --component clippy,rustfmt --no-self-update
-        echo "RUSTUP_TOOLCHAIN=$version" >> "$GITHUB_ENV"
+      run: rustup toolchain install --no-self-update
     - uses: Swatinem/rust-cache@v2
       with:
         key: ${{ inputs.key }}

@@ -1,0 +1,3 @@
+# These are GitHub's own runners, but actionlint 1.7.12 does not know them.
+self-hosted-runner:
+  labels: [ubuntu-26.04, ubuntu-26.04-arm]

@@ -26,7 +26,7 @@ pub(crate) async fn lesson(url: &str) -> anyhow::Result<()> {
     let redlock = Redlock::builder()
         .nodes([url])
         // By default, a cluster keeps the token counter of every name for a day.
-        .remember_tokens(Duration::from_secs(10 * 60))
+        .remember_tokens(Duration::from_mins(10))
         .build()?;
 
     let orders = (0..100).map(|order| redlock.lock(format!("order:{order}")).into_future());

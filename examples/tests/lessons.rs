@@ -16,6 +16,7 @@ mod long_job;
 #[path = "../several.rs"]
 mod several;
 
+use std::assert_matches;
 use std::time::Duration;
 
 use redlock::LossReason;
@@ -24,7 +25,7 @@ use redlock::LossReason;
 async fn the_long_job_example_renews_its_lease_and_stops_when_the_lock_is_lost() {
     let shown = long_job::lesson().await.unwrap();
     assert!(shown.took >= Duration::from_secs(4), "{shown:?}");
-    assert!(matches!(shown.lost, LossReason::Deadline), "{shown:?}");
+    assert_matches!(shown.lost, LossReason::Deadline, "{shown:?}");
     // A lease of two seconds, steps of a tenth of one.
     assert!(shown.steps <= 20, "{shown:?}");
 }
@@ -39,7 +40,7 @@ async fn locks_on_a_cluster_use_every_shard_and_leave_only_markers_and_counters_
         let markers = shard.keys("redlock:marker:*").await;
         assert_eq!(shard.keys("*").await, [&counters[..], &markers].concat());
         let life = shard.command(&["TTL", &counters[0]]).await.unwrap().int();
-        assert!(matches!(life, Some(500..=600)), "{life:?}");
+        assert_matches!(life, Some(500..=600));
     }
 }
 

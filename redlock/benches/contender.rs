@@ -13,7 +13,7 @@ use self::bare::{Bare, Claim, Commands};
 
 /// The ttl of the locks, except in `many-leases`. It is longer than any turn, so that a key
 /// that is left behind does not expire before it is counted.
-pub(crate) const TTL: Duration = Duration::from_secs(60);
+pub(crate) const TTL: Duration = Duration::from_mins(1);
 /// The longest warm-up.
 const WARM_UP: Duration = Duration::from_secs(1);
 

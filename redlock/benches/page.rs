@@ -43,8 +43,9 @@ const TABLES: [(&str, &[Row]); 14] = [
         Row::new("16 tasks in four processes", "contended-processes: 1 ms of work", RATE),
     ]),
     ("wait for that lock", &[
+        Row::new("16 tasks in one process, mean", "contended-tasks: 1 ms of work", WAIT_MEAN),
         Row::new("16 tasks in one process, p99", "contended-tasks: 1 ms of work", WAIT_P99),
-        Row::new("the same, without any work", "contended-tasks: no work", WAIT_P99),
+        Row::new("16 tasks in four processes, mean", "contended-processes: 1 ms of work", WAIT_MEAN),
         Row::new("16 tasks in four processes, p99", "contended-processes: 1 ms of work", WAIT_P99),
     ]),
     ("locks per second among processes", &[
@@ -59,10 +60,12 @@ const TABLES: [(&str, &[Row]); 14] = [
         Row::new("four loops that call `release`", "handover: 5 nodes, 4 near, no pause", RATE),
     ]),
     ("waits of four processes", &[
-        Row::new("mean, with a random pause", "handover: 5 nodes, 4 near, random pause", WAIT_MEAN),
-        Row::new("longest, with a random pause", "handover: 5 nodes, 4 near, random pause", WAIT_MAX),
+        Row::new("random pause, mean", "handover: 5 nodes, 4 near, random pause", WAIT_MEAN),
+        Row::new("random pause, p99", "handover: 5 nodes, 4 near, random pause", WAIT_P99),
         Row::new("grants that overtook an older request", "handover: 5 nodes, 4 near, random pause", OVERTAKING),
-        Row::new("longest, among loops that drop their guards", "handover: 5 nodes, 4 near, dropped guards", WAIT_MAX),
+        Row::new("loops that call `release`, mean", "handover: 5 nodes, 4 near, no pause", WAIT_MEAN),
+        Row::new("loops that call `release`, p99", "handover: 5 nodes, 4 near, no pause", WAIT_P99),
+        Row::new("loops that call `release`, longest", "handover: 5 nodes, 4 near, no pause", WAIT_MAX),
     ]),
     ("locks per second on 12 names", &[
         Row::new("three nodes, one dead", "sick-nodes: 3 nodes, dead", RATE),
@@ -74,9 +77,11 @@ const TABLES: [(&str, &[Row]); 14] = [
         Row::new("five nodes, one hung and one distant", "sick-nodes: 5 nodes, frozen", RATE),
         Row::new("five nodes, one stuttering and one distant", "sick-nodes: 5 nodes, stuttering", RATE),
     ]),
-    ("wait for those locks, p99", &[
-        Row::new("three nodes, one dead", "sick-nodes: 3 nodes, dead", WAIT_P99),
-        Row::new("three nodes, one hung", "sick-nodes: 3 nodes, frozen", WAIT_P99),
+    ("wait for those locks", &[
+        Row::new("three nodes, one dead, mean", "sick-nodes: 3 nodes, dead", WAIT_MEAN),
+        Row::new("three nodes, one dead, p99", "sick-nodes: 3 nodes, dead", WAIT_P99),
+        Row::new("three nodes, one hung, mean", "sick-nodes: 3 nodes, frozen", WAIT_MEAN),
+        Row::new("three nodes, one hung, p99", "sick-nodes: 3 nodes, frozen", WAIT_P99),
     ]),
     ("round trips until a rival wins", &[
         Row::new("three rivals, median", "rivals: three rivals", FIRST_GRANT_P50),
@@ -131,9 +136,10 @@ const PANELS: [Panel; 4] = [
     ] },
     Panel { heading: "Time to take a free lock, with a single task (lower is better)", rows: TABLES[1].1 },
     Panel { heading: "The same while nodes hang (lower is better)", rows: HUNG },
-    Panel { heading: "Wait at p99 when 16 tasks compete for one lock (lower is better)", rows: &[
-        Row::new("in one process", "contended-tasks: 1 ms of work", WAIT_P99),
-        Row::new("in four processes", "contended-processes: 1 ms of work", WAIT_P99),
+    Panel { heading: "Wait at p99 for one contended lock (lower is better)", rows: &[
+        Row::new("16 tasks in one process", "contended-tasks: 1 ms of work", WAIT_P99),
+        Row::new("16 tasks in four processes", "contended-processes: 1 ms of work", WAIT_P99),
+        Row::new("four processes that pause", "handover: 5 nodes, 4 near, random pause", WAIT_P99),
     ] },
 ];
 

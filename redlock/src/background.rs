@@ -8,11 +8,11 @@ use std::pin::pin;
 use std::sync::mpsc;
 use std::thread;
 
-use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio::task::AbortHandle;
 
 use crate::clock::Clock;
+use crate::mutex::Mutex;
 
 /// How many log lines may queue up while writing to the log is blocked.
 const MAX_QUEUED_LOG_LINES: usize = 1024;

@@ -128,30 +128,31 @@ fn anchor_instant() -> Instant {
     static ANCHOR: OnceLock<Instant> = OnceLock::new();
     *ANCHOR.get_or_init(|| {
         // Go back a day, or less if that fails: Windows has no instants before its start.
-        let (now, day) = (Instant::now(), Duration::from_secs(24 * 60 * 60));
+        let (now, day) = (Instant::now(), Duration::from_hours(24));
         let earlier = (0..16).find_map(|halvings| now.checked_sub(day / (1 << halvings)));
         earlier.unwrap_or(now)
     })
 }
 
-#[cfg(unix)]
 fn boot_time() -> Duration {
-    #[cfg(target_os = "linux")]
-    let clock = rustix::time::ClockId::Boottime;
-    // On macOS, this clock keeps running during sleep: see `clock_gettime(3)`.
-    #[cfg(not(target_os = "linux"))]
-    let clock = rustix::time::ClockId::Monotonic;
-    let now = rustix::time::clock_gettime(clock);
-    Duration::new(
-        u64::try_from(now.tv_sec).unwrap_or_default(),
-        u32::try_from(now.tv_nsec).unwrap_or_default(),
-    )
-}
+    cfg_select! {
+        unix => {
+            use rustix::time::{ClockId, clock_gettime};
 
-/// On Windows, `Instant` reads the performance counter, which keeps running during sleep.
-#[cfg(not(unix))]
-fn boot_time() -> Duration {
-    Instant::now().saturating_duration_since(anchor_instant())
+            let clock = cfg_select! {
+                target_os = "linux" => ClockId::Boottime,
+                // On macOS, this clock keeps running during sleep: see `clock_gettime(3)`.
+                _ => ClockId::Monotonic,
+            };
+            let now = clock_gettime(clock);
+            Duration::new(
+                u64::try_from(now.tv_sec).unwrap_or_default(),
+                u32::try_from(now.tv_nsec).unwrap_or_default(),
+            )
+        }
+        // On Windows, `Instant` reads the performance counter, which keeps running during sleep.
+        _ => Instant::now().saturating_duration_since(anchor_instant()),
+    }
 }
 
 #[cfg(test)]

@@ -1,8 +1,12 @@
 //! What the command, `stock`, the model and the tests need from inside the library. Any of it may
 //! change in any version.
 
+pub use crate::duration::{format_duration, parse_duration};
 pub use crate::error::{NodeError, hint_for_tests, join_failures, join_reasons};
+#[cfg(feature = "failpoints")]
+pub use crate::failpoint::failpoints;
 pub use crate::manager::votes::Votes;
+pub use crate::mutex::Mutex;
 #[cfg(feature = "tls-no-provider")]
 pub use crate::node::redis::TlsFiles;
 #[cfg(feature = "redis")]

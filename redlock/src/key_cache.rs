@@ -1,7 +1,7 @@
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::OnceLock;
 
-use parking_lot::Mutex;
+use crate::mutex::Mutex;
 
 /// The number of slots. Two keys with the same slot evict each other.
 const SLOT_COUNT: usize = 4096;

@@ -10,10 +10,9 @@ mod spread;
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 pub(crate) use self::grant::{ClaimHolders, Grant};
@@ -23,6 +22,7 @@ use crate::background;
 use crate::clock::Moment;
 use crate::error::{ExtendError, LossReason};
 use crate::metrics;
+use crate::mutex::Mutex;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::handover::Predecessor;
 use crate::protocol::limits::LockOptions;
@@ -241,7 +241,7 @@ impl Lease {
     /// use redlock::LossReason;
     /// use std::time::Duration;
     ///
-    /// let guard = redlock.lock("import").max_hold(Duration::from_secs(60)).await?;
+    /// let guard = redlock.lock("import").max_hold(Duration::from_mins(1)).await?;
     /// let outcome = tokio::select! {
     ///     () = slow_import() => Ok(()),
     ///     reason = guard.lost() => Err(reason),

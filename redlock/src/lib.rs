@@ -92,6 +92,7 @@
 // lock, shared, queue, lease, round, node, error, protocol.
 mod background;
 mod clock;
+mod duration;
 mod error;
 mod failpoint;
 #[doc(hidden)]
@@ -104,6 +105,7 @@ mod manager;
 mod metrics;
 #[cfg(feature = "metrics")]
 pub mod metrics;
+mod mutex;
 mod node;
 mod protocol;
 mod queue;

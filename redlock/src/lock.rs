@@ -167,7 +167,7 @@ impl LockRequest {
     /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
     /// use std::time::Duration;
     ///
-    /// let (wait, hold) = (Duration::from_secs(30), Duration::from_secs(600));
+    /// let (wait, hold) = (Duration::from_secs(30), Duration::from_mins(10));
     /// let guard = redlock.lock("report").wait(wait).hold_at_least(hold).await?;
     /// guard.release().await?;
     ///

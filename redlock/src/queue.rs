@@ -24,8 +24,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
-
 pub(crate) use self::backoff::RetryHints;
 use self::contention::Contention;
 pub(crate) use self::first_readers::FirstReaders;
@@ -39,6 +37,7 @@ pub(crate) use self::tickets::{Asking, Tickets, Turn};
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
+use crate::mutex::Mutex;
 use crate::protocol::waiters::Rank;
 use crate::round::nodes::Nodes;
 

@@ -4,9 +4,10 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use rand::rngs::{StdRng, SysRng};
 use rand::{RngExt, SeedableRng, TryRng};
+
+use crate::mutex::Mutex;
 
 thread_local! {
     /// Used instead of `rand::rng()`, which panics if a guard in a `thread_local!` is dropped after

@@ -11,12 +11,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use smallvec::SmallVec;
 
 use self::nodes::Nodes;
 use crate::error::{Cause, NodeError, NodeFailure};
 use crate::failpoint::planted;
+use crate::mutex::Mutex;
 use crate::node::{Recipient, Reply, Response};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::lock_value::{holder_id, may_be_data};

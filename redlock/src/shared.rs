@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::clock::Moment;
@@ -11,6 +10,7 @@ use crate::error::{Cause, NodeFailure, RESTART_GUARD_OFF_SETTING, hint_for_tests
 use crate::key_cache::KeyCache;
 use crate::lease::Lease;
 use crate::lease::renewals::Renewals;
+use crate::mutex::Mutex;
 use crate::node::Peers;
 use crate::protocol::fencing::{FencingToken, MAX_TOKEN};
 use crate::protocol::limits::Access;

@@ -32,7 +32,7 @@ pub(crate) mod users;
 
 pub(crate) use self::managers::{
     LONG_TTL, NODE_TIMEOUT, assert_quarantined_after_restart, builder_for, connected, count_lost,
-    extended_on, failures, long_lived, renewed, status, take_many, unguarded, warm_up,
+    extended_on, failures, long_lived, renewed, status, take_many, unguarded, warm_up, warmed_up,
     with_default_timeout,
 };
 pub(crate) use self::process::own_process;

@@ -40,7 +40,7 @@ spec:
       containers:
         - name: stock
           # Build it with the Dockerfile of the project, and push it to a registry of yours.
-          image: stock:0.2.0
+          image: stock:0.3.0
           envFrom:
             - configMapRef: { name: stock }
             - secretRef: { name: stock }

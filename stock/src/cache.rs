@@ -68,7 +68,7 @@ impl Default for Settings {
         Self {
             redis: None,
             capacity: 100_000,
-            ttl: Duration::from_secs(300),
+            ttl: Duration::from_mins(5),
             ttl_without_redis: Duration::from_millis(500),
             read_timeout: Duration::from_millis(50),
             heartbeat: Duration::from_millis(500),

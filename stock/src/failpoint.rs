@@ -3,16 +3,15 @@
 //!
 //! Without the feature `failpoints`, the compiler removes all of it.
 
-/// Whether the bug called `name` is planted.
-#[cfg(feature = "failpoints")]
-pub(crate) fn planted(name: &str) -> bool {
-    fail::eval(name, |_| ()).is_some()
-}
-
-/// Always false without the feature.
-#[cfg(not(feature = "failpoints"))]
-pub(crate) const fn planted(_name: &str) -> bool {
-    false
+cfg_select! {
+    feature = "failpoints" => {
+        pub(crate) use redlock::internals::failpoints::planted;
+    }
+    _ => {
+        pub(crate) const fn planted(_name: &str) -> bool {
+            false
+        }
+    }
 }
 
 /// Marks a point at which a test may act, or pause the process. Returns whether a bug is planted
@@ -52,9 +51,7 @@ pub(crate) fn plant_from_env() {
         .split(',')
         .filter(|bug| !bug.is_empty())
     {
-        // Ignore the result, because `fail::cfg` fails only for an invalid action, and "return" is
-        // valid.
-        let _ = fail::cfg(bug, "return");
+        redlock::internals::failpoints::plant(bug);
     }
 }
 

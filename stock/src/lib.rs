@@ -16,7 +16,7 @@
 //! // Two shirts are locked for 15 minutes. A retry with the same request id counts once.
 //! let order = inventory.order("42");
 //! let lines = [("TEE-M", 2)];
-//! let cart = order.lock(lines).replace().expires_in(Duration::from_secs(15 * 60));
+//! let cart = order.lock(lines).replace().expires_in(Duration::from_mins(15));
 //! cart.request_id("42-cart-1").await?;
 //!
 //! // The payment names its lines, so it also works after the cart has expired.
@@ -111,10 +111,12 @@ mod redis;
 mod redis_address;
 mod redis_owner;
 mod repository;
+mod rw_lock;
 #[cfg(feature = "service")]
 mod service;
 mod settings;
 mod store;
+mod timestamp;
 mod timing;
 
 #[doc(no_inline)]

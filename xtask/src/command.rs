@@ -31,6 +31,13 @@ pub(crate) fn cargo(args: &[&str]) -> Command {
     command
 }
 
+/// A cargo command that fails on any warning, whether from cargo, the compiler, clippy or rustdoc.
+pub(crate) fn strict_cargo(args: &[&str]) -> Command {
+    let mut command = cargo(args);
+    command.env("CARGO_BUILD_WARNINGS", "deny");
+    command
+}
+
 /// Runs a command, and waits for its end.
 ///
 /// # Errors

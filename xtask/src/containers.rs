@@ -36,7 +36,7 @@ pub(crate) fn has_or_pulls(image: &str) -> bool {
         return true;
     }
     eprintln!("  pulling {image}");
-    docker(&["pull", "--quiet", image], Duration::from_secs(300))
+    docker(&["pull", "--quiet", image], Duration::from_mins(5))
 }
 
 fn docker(args: &[&str], within: Duration) -> bool {

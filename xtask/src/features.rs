@@ -5,7 +5,7 @@ use std::fs;
 
 use anyhow::ensure;
 
-use crate::command::{announce, cargo, root, run, target};
+use crate::command::{announce, root, run, strict_cargo, target};
 use crate::rendered_docs;
 
 /// The arguments of each run of clippy, except those for [`ALONE`].
@@ -62,14 +62,13 @@ pub(crate) fn check() -> anyhow::Result<()> {
 fn check_documentation() -> anyhow::Result<()> {
     let folder = target().join("doc");
     announce("documentation with the default features");
-    let mut doc = cargo(&["doc", "-p", "redlock", "--no-deps"]);
-    run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
+    run(&mut strict_cargo(&["doc", "-p", "redlock", "--no-deps"]))?;
     rendered_docs::check(&folder, &["redlock"])?;
 
     announce("documentation as on docs.rs");
-    let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
+    let mut doc = strict_cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
     doc.env("RUSTDOC", root().join("xtask/rustdoc-docsrs.sh"));
-    run(doc.env("RUSTDOCFLAGS", "-D warnings --cfg docsrs"))?;
+    run(doc.env("RUSTDOCFLAGS", "--cfg docsrs"))?;
     for (page, feature) in BADGES {
         let html = fs::read_to_string(folder.join(page))?;
         let badges = html.split("stab portability").skip(1);
@@ -84,17 +83,15 @@ fn check_documentation() -> anyhow::Result<()> {
 
 fn clippy(arguments: &[&str]) -> anyhow::Result<()> {
     announce(&format!("clippy {}", arguments.join(" ")));
-    run(cargo(&["clippy"])
-        .args(arguments)
-        .args(["--", "-D", "warnings"]))
+    run(strict_cargo(&["clippy"]).args(arguments))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use crate::command::cargo;
 
     /// Crates that only the feature `service` of `stock` may need.
-    const ONLY_FOR_THE_SERVICE: [&str; 10] = [
+    const ONLY_FOR_THE_SERVICE: [&str; 9] = [
         "axum",
         "clap",
         "csv",
@@ -102,7 +99,6 @@ mod tests {
         "hyper",
         "metrics-exporter-prometheus",
         "mimalloc",
-        "moka",
         "utoipa",
         "utoipa-swagger-ui",
     ];

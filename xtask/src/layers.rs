@@ -40,7 +40,7 @@ const REDLOCK: CrateLayers = CrateLayers {
         &["error"],
         &["protocol"],
         &["background", "metrics", "key_cache"],
-        &["clock", "rng", "failpoint"],
+        &["clock", "duration", "failpoint", "mutex", "rng"],
     ],
 };
 
@@ -61,7 +61,14 @@ const STOCK: CrateLayers = CrateLayers {
         &["store"],
         &["metrics", "redis_address", "redis"],
         &["domain"],
-        &["error_chain", "failpoint", "finish_on_drop", "timing"],
+        &[
+            "error_chain",
+            "failpoint",
+            "finish_on_drop",
+            "rw_lock",
+            "timestamp",
+            "timing",
+        ],
     ],
 };
 

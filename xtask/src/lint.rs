@@ -2,7 +2,9 @@
 
 use std::process::Command;
 
-use crate::command::{announce, cargo, install_while_building, root, run, run_quietly, target};
+use crate::command::{
+    announce, cargo, install_while_building, root, run, run_quietly, strict_cargo, target,
+};
 use crate::{api, layers, needs, python, rendered_docs, setup};
 
 /// The scripts, and folders of scripts, that `luacheck` checks, by the rules in `.luacheckrc`.
@@ -76,24 +78,28 @@ fn check_crates() -> anyhow::Result<()> {
         "stock",
     ]))?;
     announce("clippy");
-    run(&mut cargo(&[
+    run(&mut strict_cargo(&[
         "clippy",
         "--workspace",
         "--all-targets",
         "--all-features",
-        "--",
-        "-D",
-        "warnings",
     ]))?;
     // The tests' features make internal items public, which hides dead code.
     announce("dead code");
-    let mut clippy = cargo(&["clippy", "-p", "redlock", "-p", "stock", "--lib"]);
-    run(clippy.args(["--", "-D", "warnings"]))?;
+    run(&mut strict_cargo(&[
+        "clippy", "-p", "redlock", "-p", "stock", "--lib",
+    ]))?;
     announce("documentation");
     // `stock` enables every feature of `redlock` that has public items. The next check reuses this
     // build.
-    let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
-    run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
+    run(&mut strict_cargo(&[
+        "doc",
+        "-p",
+        "redlock",
+        "-p",
+        "stock",
+        "--no-deps",
+    ]))?;
     rendered_docs::check(&target().join("doc"), &["redlock", "stock"])?;
     rendered_docs::check_method_order(&target().join("doc"))?;
     announce("public API");

@@ -22,7 +22,7 @@ pub(crate) const SHORT: &str = "\
 pub(crate) const FULL_BUILD: &[&str] = &["--workspace", "--all-features"];
 
 /// Cargo's arguments for the short suite's own build. It lacks the tiers behind `long-tests`, and
-/// with them the clients for containers and the browser.
+/// with them the client for containers.
 pub(crate) const SHORT_BUILD: &[&str] = &[
     "--package=redlock",
     "--package=stock",

@@ -19,7 +19,7 @@ fn main() -> anyhow::Result<()> {
     // A request takes the usual options, but ends with `.blocking()` instead of `.await`.
     let writer = redlock
         .lock("catalog")
-        .wait(Duration::from_secs(60))
+        .wait(Duration::from_mins(1))
         .blocking()?;
     println!("one writer: {}", try_to_write(&redlock)?);
     // This fails if the lock was lost meanwhile.

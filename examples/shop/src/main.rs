@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 /// If an order is not paid within this time, its units become available again.
-const TIME_TO_PAY: Duration = Duration::from_secs(15 * 60);
+const TIME_TO_PAY: Duration = Duration::from_mins(15);
 
 /// How long the follower waits for a change before it asks again.
 const FEED_WAIT: Duration = Duration::from_secs(30);

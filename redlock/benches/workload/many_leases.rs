@@ -15,7 +15,7 @@ const TTL: Duration = Duration::from_secs(30);
 /// How long the caller of other locks is alone at first.
 const IDLE: Duration = Duration::from_secs(5);
 /// The timeout for acquiring and releasing all leases.
-const PATIENCE: Duration = Duration::from_secs(180);
+const PATIENCE: Duration = Duration::from_mins(3);
 
 pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Result<()> {
     let (leases, hold) = (bench.args.leases, bench.args.hold());

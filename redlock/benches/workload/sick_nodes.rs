@@ -7,7 +7,7 @@ use futures_util::future::try_join_all;
 use testkit::measure::{Times, Turn};
 use tokio::time::sleep;
 
-use super::measures::{LONG_WAITS, RATE, WAIT_P99};
+use super::measures::{LONG_WAITS, RATE, WAIT_MEAN, WAIT_P99};
 use super::{Bench, Report};
 use crate::contender::{Contender, Held, Kind};
 
@@ -98,8 +98,10 @@ async fn compete(managers: &[Contender], time: Duration) -> anyhow::Result<Turn>
         waits.extend(task_waits?);
     }
     let long_waits = waits.iter().filter(|wait| **wait > LONG_WAIT).count();
+    let total_wait: Duration = waits.iter().sum();
     Ok(vec![
         (RATE, waits.len() as f64 / time.as_secs_f64()),
+        (WAIT_MEAN, total_wait.as_secs_f64() / waits.len() as f64),
         (WAIT_P99, Times::from_iter(waits).percentile(99)),
         (LONG_WAITS, long_waits as f64),
     ])

@@ -20,7 +20,7 @@ const READY: &str = "ready";
 /// The prefix of its last line.
 const RESULT: &str = "result ";
 /// The timeout for a worker to connect, and to end after its work.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The job of a worker and the nodes to use.
 #[derive(Serialize, Deserialize)]

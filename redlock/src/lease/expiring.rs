@@ -38,7 +38,7 @@ impl Lease {
     /// # async fn save_progress() {}
     /// use std::time::Duration;
     ///
-    /// let guard = redlock.lock("import").max_hold(Duration::from_secs(60)).await?;
+    /// let guard = redlock.lock("import").max_hold(Duration::from_mins(1)).await?;
     /// tokio::select! {
     ///     () = import_rows() => {}
     ///     () = guard.expiring(Duration::from_secs(3)) => {

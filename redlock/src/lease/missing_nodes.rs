@@ -10,10 +10,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-
 use super::Lease;
 use crate::clock::Moment;
+use crate::mutex::Mutex;
 use crate::node::{ConnectionState, Reply};
 use crate::round::nodes::Nodes;
 use crate::round::{Round, RoundSnapshot};

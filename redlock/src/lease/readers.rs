@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use parking_lot::Mutex;
-
 use super::{Inner, Lease};
 use crate::clock::Moment;
 use crate::error::ExtendError;
+use crate::mutex::Mutex;
 use crate::node::Request;
 use crate::protocol::fencing::TokenRange;
 use crate::protocol::limits::LockOptions;

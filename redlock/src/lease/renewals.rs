@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
 use super::Lease;
 use crate::background;
 use crate::clock::{Clock, Moment};
+use crate::mutex::Mutex;
 use crate::protocol::renewal::renewal_retry_delay;
 
 /// Timers stop while a computer sleeps, so the task checks the clock at least this often while

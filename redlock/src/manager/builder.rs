@@ -24,7 +24,7 @@ const WAIT_AFTER_RESTART_GUARD: Duration = Duration::from_secs(5);
 
 /// Longer durations are capped at a century, because they would overflow when Redis or this process
 /// adds them to a clock.
-const MAX_DURATION_SETTING: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
+const MAX_DURATION_SETTING: Duration = Duration::from_hours(36500 * 24);
 
 /// Configures a [`Redlock`]. You do not need a runtime to build one, and it does not connect to the
 /// nodes until you first use it.

@@ -94,7 +94,7 @@ impl Redlock {
             let states =
                 with_timers(join_all(keys.iter().map(|key| read_lock_state(nodes, key)))).await;
             for (key, state) in keys.iter().zip(states) {
-                listing.add(key.strip_prefix(key_prefix).unwrap_or(key), state);
+                listing.add(key.trim_prefix(key_prefix), state);
             }
         }
         Ok(listing)

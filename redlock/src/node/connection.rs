@@ -61,10 +61,9 @@ mod unanswered;
 mod worker;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
@@ -89,6 +88,7 @@ use self::worker::Worker;
 use crate::background;
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
+use crate::mutex::Mutex;
 use crate::node::eligibility::Eligibility;
 use crate::node::{ConnectionState, NodeInfo, NodeStatus, Peers, Request, Responder, Subscriber};
 

@@ -88,7 +88,7 @@ mod tests {
     async fn a_client_clock_is_trusted_unless_over_five_seconds_ahead_of_the_node() {
         let clock = Clock::tokio_with_fixed_epoch();
         let node = NodeTime::new(clock.unix_micros(), clock);
-        tokio::time::advance(Duration::from_secs(60)).await;
+        tokio::time::advance(Duration::from_mins(1)).await;
         for seconds in [-3_600, 0, 5] {
             let client = clock.skewed_by_millis(seconds * 1_000);
             assert_eq!(node.high_water_mark(client), Ok(client.unix_micros()));

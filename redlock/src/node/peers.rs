@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::clock::Clock;
 use crate::failpoint::planted;
+use crate::mutex::Mutex;
 use crate::node::NodeInfo;
 #[cfg(feature = "redis")]
 use crate::node::shards::ShardGuard;
@@ -284,7 +284,7 @@ mod tests {
         peers.meet(
             "a",
             &NodeInfo {
-                max_ttl: Some(Duration::from_secs(60)),
+                max_ttl: Some(Duration::from_mins(1)),
                 ..server("a")
             },
         );

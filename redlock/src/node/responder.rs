@@ -44,7 +44,9 @@ impl Responder {
     /// Returns a responder that calls `deliver`.
     #[cfg(any(test, feature = "internals"))]
     pub(crate) fn new(deliver: impl FnOnce(Response) + Send + 'static) -> Self {
-        struct Callback<F>(parking_lot::Mutex<Option<F>>);
+        use crate::mutex::Mutex;
+
+        struct Callback<F>(Mutex<Option<F>>);
 
         impl<F: FnOnce(Response) + Send> Recipient for Callback<F> {
             fn receive(&self, _node: usize, response: Response) {
@@ -54,7 +56,7 @@ impl Responder {
             }
         }
 
-        Self::for_recipient(Arc::new(Callback(Some(deliver).into())), 0)
+        Self::for_recipient(Arc::new(Callback(Mutex::new(Some(deliver)))), 0)
     }
 
     pub(crate) fn is_request_still_needed(&self) -> bool {

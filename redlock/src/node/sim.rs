@@ -17,7 +17,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use parking_lot::Mutex;
 
 use self::counters::Counters;
 pub use self::network::SimNetwork;
@@ -26,6 +25,7 @@ use self::server::{Caller, ReleaseCallback, Server, deliver_notices};
 use self::transport::{SimSession, SimTransport};
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
+use crate::mutex::Mutex;
 use crate::node::connection::Connection;
 use crate::node::eligibility::Eligibility;
 use crate::node::{Node, NodeStatus, Peers, Reply, Request, Responder, Response, Subscriber};

@@ -5,6 +5,7 @@
 
 mod sharing;
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -637,8 +638,9 @@ impl Suite {
             let granted = ask(&*self.node, acquire_request(&claim, TTL));
             let released = ask(&*self.node, release_request(&claim));
             let granted = Self::with_timeout(granted).await;
-            assert!(
-                matches!(granted, Ok(Reply::Granted { .. })),
+            assert_matches!(
+                granted,
+                Ok(Reply::Granted { .. }),
                 "requests keep their order: {granted:?}"
             );
             let released = Self::with_timeout(released).await;

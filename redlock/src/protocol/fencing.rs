@@ -229,7 +229,7 @@ pub(crate) const COUNTER_KEY_PREFIX: &str = "redlock:fence:";
 /// counter.
 pub(crate) fn lock_keys_of(counter: &str) -> impl Iterator<Item = &str> {
     let tagged = counter.strip_prefix(COUNTER_KEY_PREFIX);
-    let plain = tagged.and_then(|rest| rest.strip_prefix('{')?.strip_suffix('}'));
+    let plain = tagged.and_then(|rest| rest.strip_circumfix('{', '}'));
     let tagged = tagged.filter(|key| has_hash_tag(key));
     tagged
         .into_iter()

@@ -10,7 +10,7 @@ const FIXED_DRIFT_ALLOWANCE: Duration = Duration::from_millis(2);
 
 /// How long a fencing counter lives after its last use by default, on a node that keeps long
 /// counters. No lease may outlive its counter.
-pub const DEFAULT_REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
+pub const DEFAULT_REMEMBER_TOKENS: Duration = Duration::from_hours(24);
 
 /// The default of both `ttl` and `max_ttl`.
 pub const DEFAULT_TTL: Duration = Duration::from_secs(10);
@@ -19,7 +19,7 @@ pub const DEFAULT_TTL: Duration = Duration::from_secs(10);
 pub const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(2);
 
 /// The longest `hold_at_least` of a writer, unless `max_ttl` is longer.
-const MAX_HOLD_AT_LEAST: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+const MAX_HOLD_AT_LEAST: Duration = Duration::from_hours(7 * 24);
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -46,13 +46,10 @@ pub(crate) fn default_owner() -> String {
 /// Returns the name of this machine, in at most 100 visible ASCII characters.
 #[must_use]
 pub fn host_name() -> String {
-    #[cfg(unix)]
-    let host = rustix::system::uname()
-        .nodename()
-        .to_string_lossy()
-        .into_owned();
-    #[cfg(not(unix))]
-    let host = std::env::var("COMPUTERNAME").unwrap_or_else(|_| "host".to_owned());
+    let host = cfg_select! {
+        unix => rustix::system::uname().nodename().to_string_lossy().into_owned(),
+        _ => std::env::var("COMPUTERNAME").unwrap_or_else(|_| "host".to_owned()),
+    };
     host.chars()
         .filter(char::is_ascii_graphic)
         .take(100)
@@ -75,9 +72,7 @@ pub(crate) fn owner_of(value: &[u8]) -> String {
     let Some(owner) = strip_random_suffix(value).filter(|owner| !owner.is_empty()) else {
         return truncate_with_reported_length(&value.escape_ascii().to_string(), value.len());
     };
-    let owner = owner
-        .strip_prefix(SHARED_PREFIX_ESCAPE.as_bytes())
-        .unwrap_or(owner);
+    let owner = owner.trim_prefix(SHARED_PREFIX_ESCAPE.as_bytes());
     match str::from_utf8(owner) {
         Ok(owner) if is_printable(owner) => owner.to_owned(),
         _ => owner.escape_ascii().to_string(),

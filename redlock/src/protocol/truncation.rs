@@ -15,9 +15,6 @@ pub(super) fn truncate_with_reported_length(name: &str, length: usize) -> String
     if name.len() <= MAX_NAME_BYTES_IN_MESSAGES {
         return name.to_owned();
     }
-    let cut = (0..=MAX_NAME_BYTES_IN_MESSAGES)
-        .rev()
-        .find(|&at| name.is_char_boundary(at))
-        .unwrap_or(0);
+    let cut = name.floor_char_boundary(MAX_NAME_BYTES_IN_MESSAGES);
     format!("{}… ({} bytes)", &name[..cut], length)
 }

@@ -6,10 +6,10 @@ use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::Keys;
+use crate::mutex::Mutex;
 
 /// The readers that are currently asking for a new claim, at most one per resource.
 #[derive(Default)]

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
@@ -19,6 +18,7 @@ use crate::clock::Moment;
 use crate::key_cache::KeyCache;
 use crate::lease::Lease;
 use crate::metrics;
+use crate::mutex::Mutex;
 use crate::protocol::limits::LockOptions;
 
 /// A request belongs to a loop if it comes this soon after a dropped guard. A claim is kept for as

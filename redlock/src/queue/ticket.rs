@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use rand::RngExt as _;
 use tokio::sync::Notify;
 
@@ -15,6 +14,7 @@ use crate::clock::Moment;
 use crate::error::LockError;
 use crate::failpoint::planted;
 use crate::lease::Lease;
+use crate::mutex::Mutex;
 use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::lock_value::owner_of;
 use crate::protocol::waiters::{MIN_RESERVATION, Rank};

@@ -1,5 +1,6 @@
 //! The guide's consumer of partitions, on each kind of node, as a user with the manual's ACL line.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use redlock::{LockError, Redlock};
@@ -82,14 +83,12 @@ async fn a_worker_with_a_wrong_password_fails_instead_of_waiting() {
     let worker = builder.build().unwrap().distribute(["a"]);
     let worker = worker.until(tokio::time::sleep(testkit::PATIENCE));
     let error = worker.run(async |_| anyhow::Ok(())).await.unwrap_err();
-    assert!(
-        matches!(
-            error,
-            LockError::Unavailable {
-                is_lasting: true,
-                ..
-            }
-        ),
+    assert_matches!(
+        error,
+        LockError::Unavailable {
+            is_lasting: true,
+            ..
+        },
         "{error}"
     );
 }

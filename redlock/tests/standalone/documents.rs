@@ -19,7 +19,7 @@ fn the_readme_example_matches_the_example_in_the_crate_docs() {
     let front_page = include_str!("../../src/lib.rs")
         .lines()
         .filter_map(|line| line.strip_prefix("//!"))
-        .map(|line| line.strip_prefix(' ').unwrap_or(line));
+        .map(|line| line.trim_prefix(' '));
     let program: Vec<_> = front_page
         .skip_while(|line| !line.starts_with("```"))
         .skip(1)

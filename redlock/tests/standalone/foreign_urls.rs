@@ -1,5 +1,7 @@
 //! URLs that other Redis clients read, and this crate must not misread.
 
+use std::assert_matches;
+
 use redlock::Node as _;
 use redlock::{ConfigError, RedisNode};
 
@@ -79,10 +81,7 @@ fn nodes_with_masked_names_are_still_told_apart() {
         ],
     ] {
         let error = unguarded().nodes(urls).build().unwrap_err();
-        assert!(
-            matches!(error, ConfigError::DuplicateNode { .. }),
-            "{error}"
-        );
+        assert_matches!(error, ConfigError::DuplicateNode { .. }, "{error}");
     }
     for url in ["unix:///my%20app/redis.socket", "unix:///a-b/r_1.sock"] {
         assert_eq!(
@@ -128,10 +127,7 @@ fn an_ignored_url_parameter_is_logged_once_as_a_warning() {
     let builder = unguarded().nodes(["redis://ignored.invalid?socket_timeout=5"]);
     builder.build().unwrap();
     let lines = logs::about("ignored.invalid");
-    assert!(
-        matches!(&lines[..], [(tracing::Level::WARN, line)] if line.contains("are ignored")),
-        "{lines:?}"
-    );
+    assert_matches!(&lines[..], [(tracing::Level::WARN, line)] if line.contains("are ignored"), "{lines:?}");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Every mistake in the settings has its own error, with the invalid value.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use redlock::{Builder, ConfigError, LockError, RedisNode, Redlock, SimNode, TtlProblem};
@@ -42,16 +43,13 @@ fn a_duplicate_node_is_rejected_even_with_a_different_user() {
         "one text may have several URLs"
     );
     let error = refusal(one().node(SimNode::new("one")));
-    assert!(
-        matches!(error, ConfigError::DuplicateNode { .. }),
-        "{error}"
-    );
+    assert_matches!(error, ConfigError::DuplicateNode { .. }, "{error}");
 }
 
 #[test]
 fn the_error_for_an_invalid_url_gives_its_position_instead_of_its_text() {
     let error = refusal(Redlock::builder().nodes(["redis://me:s3cret@host:port"]));
-    assert!(matches!(&error, ConfigError::InvalidUrl { url, .. } if url == "URL 1 of 1"));
+    assert_matches!(&error, ConfigError::InvalidUrl { url, .. } if url == "URL 1 of 1");
     assert!(
         !format!("{error} {error:?}").contains("s3cret"),
         "{error:?}"
@@ -70,12 +68,12 @@ fn an_invalid_ttl_or_max_ttl_is_rejected_by_the_builder() {
         }
     );
     let drift = refusal(one().ttl(millis(2)));
-    assert!(matches!(drift, ConfigError::InvalidTtl { ttl, .. } if ttl == millis(2)));
+    assert_matches!(drift, ConfigError::InvalidTtl { ttl, .. } if ttl == millis(2));
     let below = refusal(one().ttl(10 * SECOND).max_ttl(9 * SECOND));
     let (max_ttl, ttl) = (9 * SECOND, 10 * SECOND);
     assert_eq!(below, ConfigError::MaxTtlBelowTtl { max_ttl, ttl });
     let long = refusal(one().max_ttl(Duration::MAX));
-    assert!(matches!(long, ConfigError::MaxTtlTooLong { .. }), "{long}");
+    assert_matches!(long, ConfigError::MaxTtlTooLong { .. }, "{long}");
 }
 
 #[tokio::test]
@@ -105,10 +103,7 @@ async fn the_error_for_a_ttl_above_the_default_limit_names_max_ttl() {
 fn an_invalid_drift_factor_timeout_max_hold_owner_or_key_prefix_is_rejected() {
     for factor in [-0.1, 0.6, f64::NAN, f64::INFINITY] {
         let error = refusal(one().drift_factor(factor));
-        assert!(
-            matches!(error, ConfigError::InvalidDriftFactor { .. }),
-            "{error}"
-        );
+        assert_matches!(error, ConfigError::InvalidDriftFactor { .. }, "{error}");
     }
     let error = refusal(one().node_timeout(Duration::ZERO));
     assert_eq!(
@@ -123,13 +118,10 @@ fn an_invalid_drift_factor_timeout_max_hold_owner_or_key_prefix_is_rejected() {
     );
     for owner in ["line\nbreak", "é", &"x".repeat(129)] {
         let error = refusal(one().owner(owner));
-        assert!(matches!(error, ConfigError::InvalidOwner { .. }), "{error}");
+        assert_matches!(error, ConfigError::InvalidOwner { .. }, "{error}");
     }
     let error = refusal(one().key_prefix("redlock:fence:"));
-    assert!(
-        matches!(error, ConfigError::InvalidKeyPrefix { .. }),
-        "{error}"
-    );
+    assert_matches!(error, ConfigError::InvalidKeyPrefix { .. }, "{error}");
 }
 
 #[test]
@@ -149,8 +141,9 @@ async fn reserved_internal_keys_cannot_be_locked() {
         .unwrap();
     for name in ["redlock:max_ttl", "redlock:fence:{a}", "redlock:wanted:a"] {
         let refused = redlock.try_lock(name).await;
-        assert!(
-            matches!(refused, Err(LockError::InvalidResource { .. })),
+        assert_matches!(
+            refused,
+            Err(LockError::InvalidResource { .. }),
             "{name}: {refused:?}"
         );
     }

@@ -7,8 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use proptest::prelude::*;
 use proptest::test_runner::{RngSeed, TestRunner};
-use redlock::internals::ask;
-use redlock::internals::{Claim, KeyState, NodeError, Peers, Reply, Request, Responder};
+use redlock::internals::{Claim, KeyState, NodeError, Peers, Reply, Request, Responder, ask};
 use redlock::{Cause, FencingToken, Node, RedisNode, SimNetwork, SimNode};
 use testkit::RedisServer;
 
@@ -135,7 +134,7 @@ impl Operation {
                 claim,
                 notify: self.owner > 0,
                 keep,
-                ttl: Duration::from_secs(180),
+                ttl: Duration::from_mins(3),
             },
             Verb::Inspect | Verb::Wait(_) => Request::Inspect { keys },
         }

@@ -10,8 +10,8 @@ use crate::support::{SECOND, command};
 pub(crate) const FLOOR: &str = "redlock:fence:floor";
 pub(crate) const TIMER: &str = "redlock:fence:timer";
 
-pub(crate) const MINUTE: Duration = Duration::from_secs(60);
-pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
+pub(crate) const MINUTE: Duration = Duration::from_mins(1);
+pub(crate) const HOUR: Duration = Duration::from_hours(1);
 
 /// Takes `time` off the life of every key on `server`, as if that time had passed.
 pub(crate) async fn let_time_pass(server: &RedisServer, time: Duration) {

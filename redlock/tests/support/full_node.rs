@@ -1,5 +1,7 @@
 //! What a server at `maxmemory` must still do for held leases.
 
+use std::assert_matches;
+
 use redlock::{Cause, LockError};
 use testkit::RedisServer;
 
@@ -35,8 +37,5 @@ pub(crate) async fn serves_held_leases_when_full(server: &RedisServer) {
     staying.release().await.unwrap();
     assert_eq!(lock_keys(servers).await, Vec::<String>::new());
     let refused = one.try_lock("order").await.unwrap_err();
-    assert!(
-        matches!(&refused, LockError::Unavailable { nodes, .. } if nodes[0].cause == Cause::NotReady),
-        "{refused}"
-    );
+    assert_matches!(&refused, LockError::Unavailable { nodes, .. } if nodes[0].cause == Cause::NotReady, "{refused}");
 }

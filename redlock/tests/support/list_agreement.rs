@@ -18,7 +18,7 @@ use crate::support::{SECOND, command, seeded_rng};
 const KEYS: [&str; 2] = ["a", "b"];
 const RESOURCES: [&[&str]; 4] = [&["a"], &["a"], &["b"], &KEYS];
 const MARK: &str = "redlock:wanted:{a}";
-const TTL: Duration = Duration::from_secs(600);
+const TTL: Duration = Duration::from_mins(10);
 /// Gives a reservation of a second, the longest one.
 const ROUND_TRIP: Duration = SECOND;
 /// A case that takes longer is left, because the real list may have expired.

@@ -4,7 +4,7 @@
 use std::fmt::{self, Write};
 use std::sync::Once;
 
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use crate::support::{SECOND, command, millis};
 
 /// A ttl far above [`testkit::PATIENCE`]. If a key with this ttl is gone, a release has deleted it.
-pub(crate) const LONG_TTL: Duration = Duration::from_secs(600);
+pub(crate) const LONG_TTL: Duration = Duration::from_mins(10);
 
 /// The node timeout of most tests. It outlasts a thread or a server that stalls for two seconds.
 /// A test that waits for the timeout sets a shorter one.
@@ -94,7 +94,7 @@ pub(crate) async fn with_default_timeout(servers: &[RedisServer]) -> Redlock {
     warmed_up(builder_for(servers).node_timeout(millis(50))).await
 }
 
-async fn warmed_up(builder: Builder) -> Redlock {
+pub(crate) async fn warmed_up(builder: Builder) -> Redlock {
     let redlock = builder.build().unwrap();
     warm_up(&redlock).await;
     redlock

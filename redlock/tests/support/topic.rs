@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::ensure;
-use parking_lot::Mutex;
 use redlock::FencingToken;
+use redlock::internals::Mutex;
 
 use crate::support::millis;
 

@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use testkit::StockServer;
 
 /// The timeout for a shutdown, in which `resident` writes its waiting orders.
-const SHUTDOWN: Duration = Duration::from_secs(120);
+const SHUTDOWN: Duration = Duration::from_mins(2);
 
 /// The command of an instance. It has the default log filter, without the lines of the start and
 /// the end.

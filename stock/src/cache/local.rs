@@ -4,8 +4,8 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use quick_cache::unsync::Cache;
+use redlock::internals::Mutex;
 
 use super::Settings;
 use crate::domain::operation::StockKey;

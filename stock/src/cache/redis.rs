@@ -6,7 +6,6 @@ use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use metrics::counter;
-use parking_lot::RwLock;
 use redis::aio::MultiplexedConnection;
 use redis::{
     AsyncCommands as _, IntoConnectionInfo as _, RedisResult, Script, ScriptInvocation, Value,
@@ -19,6 +18,7 @@ use crate::redis::connection::{CACHE_OWNER_KEY, Connection, GENERATION_KEY, MARK
 use crate::redis::record::{self, CacheMessage, RECORD_FIELDS, cache_channel_name};
 use crate::redis_address::RedisAddress;
 use crate::redis_owner::Ownership;
+use crate::rw_lock::RwLock;
 use crate::store::Store;
 use crate::store::feed::ChangeCursor;
 

@@ -49,6 +49,8 @@ impl SingleFlight {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use futures_util::FutureExt as _;
 
     use super::*;
@@ -61,7 +63,7 @@ mod tests {
             Box::pin(single_flight.join(key, async { Err(RepositoryError::Overloaded) }));
         assert!((&mut first).now_or_never().is_none() && (&mut second).now_or_never().is_none());
         drop(first);
-        assert!(matches!(second.await, Err(RepositoryError::Overloaded)));
+        assert_matches!(second.await, Err(RepositoryError::Overloaded));
         assert!(single_flight.0.get(&key).is_none(), "it is over");
     }
 }

@@ -2,7 +2,6 @@
 //! JSON.
 
 use std::io::stderr;
-use std::time::SystemTime;
 
 use anstream::{AutoStream, ColorChoice};
 use serde_json::json;
@@ -54,7 +53,7 @@ pub(super) fn report_error(message: &str) {
         return;
     }
     let line = json!({
-        "timestamp": humantime::format_rfc3339_micros(SystemTime::now()).to_string(),
+        "timestamp": format!("{:.6}", jiff::Timestamp::now()),
         "level": "ERROR",
         "fields": { "message": message },
         "target": "stock",

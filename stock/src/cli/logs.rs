@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use indicatif::HumanCount;
+use jiff::Timestamp;
 
 use super::admin::open_existing_store;
 use super::output::{print_line, spinner};
@@ -12,6 +13,7 @@ use super::show_only_settings;
 use crate::settings::{Settings, SettingsError, parse_age};
 use crate::store::pruning::{MAX_CLOCK_DIFFERENCE, earlier_clock_time};
 use crate::store::{Store, StoreError};
+use crate::timestamp::timestamp;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Logs {
@@ -75,13 +77,16 @@ impl Logs {
     }
 }
 
-/// Parses a date, a time or an age.
+/// Parses a date, a time or an age. Without an offset, a time is in UTC.
 fn parse_cutoff(text: &str) -> Result<Cutoff, String> {
-    let midnight = format!("{text}T00:00:00Z");
-    humantime::parse_rfc3339_weak(text)
-        .or_else(|_| humantime::parse_rfc3339_weak(&midnight))
-        .map(Cutoff::Time)
-        .or_else(|_| parse_age(text).map(Cutoff::Age))
+    let completed = ["", "Z", "T00:00:00Z"].map(|missing| format!("{text}{missing}"));
+    let mut times = completed.iter().flat_map(|time| time.parse::<Timestamp>());
+    let since_1970 = times.find_map(|time| Duration::try_from(time.as_duration()).ok());
+    if let Some(since_1970) = since_1970 {
+        return Ok(Cutoff::Time(SystemTime::UNIX_EPOCH + since_1970));
+    }
+    parse_age(text)
+        .map(Cutoff::Age)
         .map_err(|advice| format!("{advice}, or a time such as 2026-01-31 or 2026-01-31T12:00:00Z"))
 }
 
@@ -112,7 +117,7 @@ fn ensure_past(time: SystemTime, now: SystemTime) -> Result<(), SettingsError> {
     if time <= now + MAX_CLOCK_DIFFERENCE {
         return Ok(());
     }
-    let [time, now] = [time, now].map(humantime::format_rfc3339_seconds);
+    let [time, now] = [time, now].map(|time| format!("{:.0}", timestamp(time)));
     let reason = format!(
         "the time is in the future, because the database's clock says {now}; expected a past date \
          (UTC) or an age like 90d"
@@ -128,9 +133,15 @@ mod tests {
     fn the_prune_cutoff_is_parsed_from_a_date_a_timestamp_or_an_age() {
         let time = |seconds| Cutoff::Time(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds));
         assert_eq!(parse_cutoff("1970-01-02"), Ok(time(86_400)));
-        assert_eq!(parse_cutoff("1970-01-01T00:00:01Z"), Ok(time(1)));
+        for text in [
+            "1970-01-01T00:00:01Z",
+            "1970-01-01 00:00:01",
+            "1970-01-01T02:00:01.0+02:00",
+        ] {
+            assert_eq!(parse_cutoff(text), Ok(time(1)), "{text}");
+        }
         assert_eq!(parse_cutoff("1h"), Ok(Cutoff::Age(Duration::from_hours(1))));
-        for nonsense in ["", "yesterday", "2026-13-01", "-1d"] {
+        for nonsense in ["", "yesterday", "2026-13-01", "0026-01-31", "-1d"] {
             assert!(parse_cutoff(nonsense).is_err(), "{nonsense}");
         }
     }

@@ -13,8 +13,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use redlock::Lease;
+use redlock::internals::Mutex;
 use tokio::time::timeout;
 
 // With the feature `failpoints`, use `planted` instead of `steps`. It wraps each step, so that

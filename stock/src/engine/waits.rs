@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 
 use crate::domain::operation::StockKey;
 use crate::domain::request::Request;

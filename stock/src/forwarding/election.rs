@@ -16,7 +16,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use metrics::gauge;
-use parking_lot::RwLock;
 use redlock::{Guard, LockState, Redlock};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -29,6 +28,7 @@ use crate::engine::{JobError, JobResult};
 use crate::error_chain::chain;
 use crate::metrics::GaugeIncrement;
 use crate::repository::RepositoryError;
+use crate::rw_lock::RwLock;
 use crate::store::StoreError;
 use crate::timing::{ELECTION_PAUSE_AFTER_FAILED_COMMIT, WRITER_ELECTION_POLL_INTERVAL};
 
@@ -191,6 +191,7 @@ impl Election {
     }
 }
 
+#[derive(Debug)]
 enum ElectionResult {
     Won(Guard),
     Lost(Peer),
@@ -305,6 +306,7 @@ impl Candidate {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::pin::pin;
 
     use futures_util::FutureExt as _;
@@ -389,6 +391,6 @@ mod tests {
         let folder = TempDir::new().unwrap();
         let (mut candidate, _old_key) = winner(&folder).await;
         let result = candidate.find_or_become_writer().await;
-        assert!(matches!(result, Ok(ElectionResult::Undecided)));
+        assert_matches!(result, Ok(ElectionResult::Undecided));
     }
 }

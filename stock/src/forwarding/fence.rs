@@ -11,7 +11,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 
 use crate::failpoint::planted;
 use crate::store::{Store, StoreError};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 use tokio::sync::{Notify, SetOnce};
 
 use super::advertise::ListenerInfo;

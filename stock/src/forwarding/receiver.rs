@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use metrics::{Counter, counter};
-use moka::sync::Cache;
+use quick_cache::unsync::Cache;
+use redlock::internals::Mutex;
 
 use super::election::Election;
 use super::identity::Assertion;
@@ -20,7 +21,10 @@ use crate::engine::{ForwardingConditions, Job};
 use crate::repository::StockRepository;
 
 /// How long a verified credential is accepted before it is checked against the database again.
-const VERIFIED_CREDENTIAL_TTL: Duration = Duration::from_secs(60);
+const VERIFIED_CREDENTIAL_TTL: Duration = Duration::from_mins(1);
+
+/// Each sender has one credential, so this is far more than are in use.
+const REMEMBERED_CREDENTIALS: usize = 1_024;
 
 /// Receives and runs the requests that other instances forward.
 pub(crate) struct Receiver {
@@ -29,7 +33,8 @@ pub(crate) struct Receiver {
     /// Runs the forwarded jobs. It bypasses this instance's cache, because the sender caches the
     /// result.
     local: Arc<dyn StockRepository>,
-    credentials: Cache<String, ()>,
+    /// When each credential was last verified.
+    credentials: Mutex<Cache<String, Instant>>,
     received: Counter,
 }
 
@@ -43,9 +48,7 @@ impl Receiver {
             member,
             election,
             local,
-            credentials: Cache::builder()
-                .time_to_live(VERIFIED_CREDENTIAL_TTL)
-                .build(),
+            credentials: Mutex::new(Cache::new(REMEMBERED_CREDENTIALS)),
             received: counter!("stock_forwarded_total", "direction" => "received"),
         }
     }
@@ -62,7 +65,8 @@ impl Receiver {
 
     /// Whether the caller with this credential may forward.
     pub(crate) async fn is_authorized(&self, credential: &str) -> bool {
-        if self.credentials.contains_key(credential) {
+        let verified = self.credentials.lock().get(credential).copied();
+        if verified.is_some_and(|at| at.elapsed() < VERIFIED_CREDENTIAL_TTL) {
             return true;
         }
         let writer = self.member.identity.public_key_hex();
@@ -70,7 +74,8 @@ impl Receiver {
             .is_signed_by_member(Assertion::Forward { writer }, credential)
             .await;
         if is_member {
-            self.credentials.insert(credential.to_owned(), ());
+            let mut credentials = self.credentials.lock();
+            credentials.insert(credential.to_owned(), Instant::now());
         }
         is_member
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 
 use super::busy::BusyRecords;
 use super::election::{Election, Writer};

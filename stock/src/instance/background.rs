@@ -29,7 +29,7 @@ const PREPARE_DATABASE_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// The range of the pause between two passes that prune the log. The pause is random, so that
 /// instances rarely prune at the same time.
 const LOG_PRUNING_INTERVAL_RANGE: Range<Duration> =
-    Duration::from_secs(1_800)..Duration::from_secs(5_400);
+    Duration::from_mins(30)..Duration::from_mins(90);
 
 /// The state that the background jobs need.
 pub(super) struct BackgroundJobs {

@@ -1,6 +1,6 @@
 //! Lock nodes in this process, for SQLite and for the demo.
 
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 use redlock::{SimLink, SimNetwork, SimNode};
 
 use super::config::Mode;

@@ -2,10 +2,9 @@
 
 use std::sync::{Arc, Weak};
 
-use parking_lot::RwLock;
-
 use crate::engine::{Job, JobResult};
 use crate::repository::{BoxFuture, StockRepository};
+use crate::rw_lock::RwLock;
 use crate::store::Store;
 
 /// Passes jobs to the sender of a running service, and otherwise to the local repository.

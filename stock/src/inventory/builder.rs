@@ -17,7 +17,7 @@ use crate::store::url::DatabaseUrl;
 
 /// The shortest allowed retention of the log. A request can be retried safely only while its log
 /// entries exist.
-const MIN_LOG_RETENTION: Duration = Duration::from_secs(3_600);
+const MIN_LOG_RETENTION: Duration = Duration::from_hours(1);
 
 /// The shortest and the longest timeout.
 const TIMEOUT_RANGE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_hours(24);

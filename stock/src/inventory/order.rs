@@ -38,7 +38,7 @@ const CHANGED_CART_ADVICE: &str =
 /// inventory.create("TEE-M", 10).await?;
 ///
 /// let order = inventory.order("42");
-/// let minutes = Duration::from_secs(900);
+/// let minutes = Duration::from_mins(15);
 /// order.lock([("TEE-M", 1)]).replace().expires_in(minutes).request_id("42-cart-1").await?;
 /// order.lock([("TEE-M", 2)]).replace().expires_in(minutes).request_id("42-cart-2").await?;
 /// order.reserve().lines([("TEE-M", 2)]).reference("pay-1").request_id("42-paid").await?;
@@ -174,7 +174,7 @@ impl<'a> Order<'a> {
     /// inventory.create("TEE-M", 10).await?;
     /// inventory.create("MUG", 5).await?;
     /// let order = inventory.order("42");
-    /// let expiry = Duration::from_secs(15 * 60);
+    /// let expiry = Duration::from_mins(15);
     ///
     /// let cart = [("TEE-M", 2), ("MUG", 1)];
     /// order.lock(cart).replace().expires_in(expiry).request_id("42-cart-1").await?;

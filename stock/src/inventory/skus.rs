@@ -11,8 +11,8 @@ use std::hash::Hash;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use quick_cache::unsync::Cache;
+use redlock::internals::Mutex;
 use tokio::time::timeout;
 
 use super::Inventory;
@@ -29,7 +29,7 @@ use crate::store::MAX_PAGE;
 const MAX_CACHED_BINDINGS: usize = 100_000;
 
 /// How long a binding stays cached.
-const BINDING_CACHE_TTL: Duration = Duration::from_secs(300);
+const BINDING_CACHE_TTL: Duration = Duration::from_mins(5);
 
 /// How long to wait for the SKUs to show in a response, once the request's outcome is known.
 const RESPONSE_SKU_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);

@@ -44,14 +44,10 @@ impl Figures {
     fn buckets_since(&self, then: &Self, name: &str) -> Vec<(f64, f64)> {
         let prefix = format!("{name}_bucket{{");
         let bound = |key: &str| {
-            let labels = key.strip_prefix(&prefix)?.strip_suffix('}')?;
-            labels.split(',').find_map(|label| {
-                label
-                    .strip_prefix("le=\"")?
-                    .strip_suffix('"')?
-                    .parse::<f64>()
-                    .ok()
-            })
+            let labels = key.strip_circumfix(&prefix, '}')?;
+            labels
+                .split(',')
+                .find_map(|label| label.strip_circumfix("le=\"", '"')?.parse::<f64>().ok())
         };
         let mut buckets: Vec<_> = self
             .0

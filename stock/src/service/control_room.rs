@@ -194,7 +194,7 @@ impl SnapshotSampler {
         let (leases, held) = self.soonest_expiring_leases_and_count();
         gauge!("redlock_leases").set(f64::from(u32::try_from(held).unwrap_or(u32::MAX)));
         Snapshot {
-            at: humantime::format_rfc3339_millis(std::time::SystemTime::now()).to_string(),
+            at: format!("{:.3}", jiff::Timestamp::now()),
             uptime_seconds: self.started.elapsed().as_secs(),
             process_id: std::process::id(),
             repository: self.instance.kind().to_string(),

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use redlock::internals::parse_duration;
+
 /// Parses an age such as `90d`.
 pub(crate) fn parse_age(text: &str) -> Result<Duration, String> {
-    let age = humantime::parse_duration(text).map_err(|_| "expected an age such as 90d")?;
+    let age = parse_duration(text).ok_or("expected an age such as 90d")?;
     match number_before_bare_m(text) {
         Some(number) => Err(format!(
             "m could mean months or minutes; write {number}months or {number}min"

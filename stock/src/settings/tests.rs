@@ -108,7 +108,7 @@ fn valid_setting_values_are_parsed_from_their_variables() {
     );
     assert_eq!(
         with("STOCK_RETENTION", "90d").unwrap().retention,
-        Some(Duration::from_secs(90 * 86_400))
+        Some(Duration::from_hours(90 * 24))
     );
 }
 
@@ -205,8 +205,7 @@ fn secrets_never_appear_in_settings_errors_debug_output_or_config_listing() {
             let understood = with(variable, &value)
                 .map_or_else(|message| message, |settings| format!("{settings:?}"));
             let flag = variable
-                .strip_prefix("STOCK_")
-                .unwrap_or(variable)
+                .trim_prefix("STOCK_")
                 .to_lowercase()
                 .replace('_', "-");
             let shown = setting_values(

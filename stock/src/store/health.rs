@@ -136,6 +136,7 @@ fn leaves_reads_working(error: &StoreError) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::sync::Arc;
 
     use tempfile::TempDir;
@@ -167,10 +168,7 @@ mod tests {
         store.begin().await.map(drop).unwrap_err();
         set_on_writer(&store, "PRAGMA query_only = ON").await;
         let checked = store.check_writable().await;
-        assert!(
-            matches!(checked, Err(StoreError::ReadOnly(_))),
-            "{checked:?}"
-        );
+        assert_matches!(checked, Err(StoreError::ReadOnly(_)));
         store.check_writable().await.unwrap();
     }
 

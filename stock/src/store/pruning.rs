@@ -14,9 +14,10 @@ use super::feed::{FeedHead, LogNumbers, PrunedEntry};
 use super::records::writes::{Baseline, baselines_statement};
 use super::{Store, StoreError, WritePace, log};
 use crate::domain::operation::StockKey;
+use crate::timestamp::timestamp;
 
 /// How far two clocks may differ before one of them is considered wrong.
-pub(crate) const MAX_CLOCK_DIFFERENCE: Duration = Duration::from_secs(60);
+pub(crate) const MAX_CLOCK_DIFFERENCE: Duration = Duration::from_mins(1);
 
 const SELECT_OLDEST_ENTRIES: Sql = Sql {
     mysql: concat!(
@@ -184,8 +185,8 @@ pub(crate) fn earlier_clock_time(database: SystemTime) -> SystemTime {
     let earlier = database.min(local);
     if earlier + MAX_CLOCK_DIFFERENCE < database.max(local) {
         tracing::warn!(
-            database_time = %humantime::format_rfc3339_seconds(database),
-            machine_time = %humantime::format_rfc3339_seconds(local),
+            database_time = %format_args!("{:.0}", timestamp(database)),
+            machine_time = %format_args!("{:.0}", timestamp(local)),
             "the clocks of the database and of this machine differ, so pruning uses the earlier \
              time; correct the wrong clock. If the database's clock is behind, stop pruning first, \
              because entries written in the meantime will look older than they are"
@@ -285,7 +286,7 @@ fn warn_if_in_future(entry: &PruneCandidate, now: SystemTime) {
     if let Some(created_at) = entry.created_at.filter(|created_at| *created_at > now) {
         tracing::warn!(
             entry = entry.id,
-            created_at = %humantime::format_rfc3339_seconds(created_at),
+            created_at = %format_args!("{:.0}", timestamp(created_at)),
             "pruning stopped at a log entry that is dated in the future; check the database's \
              clock. Once the log has a newer entry with the right date, correct `created_at` in \
              `product_stock_logs`"

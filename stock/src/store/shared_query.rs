@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 use tokio::sync::OnceCell;
 
 use super::StoreError;

@@ -127,7 +127,7 @@ pub(crate) async fn any_skus_survive(from: &Shop, to: &Shop) {
 
     let export = from.export().await;
     for line in export.lines() {
-        let cell = line.strip_prefix('"').unwrap_or(line);
+        let cell = line.trim_prefix('"');
         assert!(!cell.starts_with(['=', '+', '-', '@']), "{line}");
     }
     to.apply(&export)

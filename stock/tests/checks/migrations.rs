@@ -10,7 +10,7 @@ use testkit::{Child, SqlDatabase, StockServer, eventually_within};
 use crate::support::backends::migrated;
 use crate::support::program::{STOCK, Service};
 
-const LONG: Duration = Duration::from_secs(120);
+const LONG: Duration = Duration::from_mins(2);
 
 /// A database without tables.
 pub(crate) enum Empty {

@@ -18,7 +18,7 @@ use stock::internals::store::Store;
 use crate::support::backends::Backend;
 
 /// Time limit for a rush, on a slow machine with durable commits.
-const TIME_LIMIT: Duration = Duration::from_secs(120);
+const TIME_LIMIT: Duration = Duration::from_mins(2);
 
 /// A check, as a setup gets it.
 pub(crate) type Check = fn(&Subject) -> LocalBoxFuture<'_, ()>;

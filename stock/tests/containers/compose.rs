@@ -96,7 +96,8 @@ impl Project {
     }
 
     /// The project's Dockerfile, changed so that the program uses the libraries of this machine.
-    /// They may be newer than those of the image.
+    /// They may be newer than those of the image. So any Debian will do as the base, and the test
+    /// takes the one that the test command provides.
     async fn dockerfile(&self) -> String {
         let folder = self.context.path().join("host");
         std::fs::create_dir(&folder).unwrap();
@@ -117,6 +118,7 @@ impl Project {
         std::fs::set_permissions(folder.join("stock"), PermissionsExt::from_mode(0o755)).unwrap();
         let (dockerfile, stage) = (include_str!("../../../Dockerfile"), "FROM base AS host\n");
         assert!(dockerfile.contains(stage), "{dockerfile}");
+        let dockerfile = dockerfile.replace("FROM ${BASE}", "FROM debian:bookworm-slim");
         dockerfile.replace(
             stage,
             &format!("{stage}COPY host /host\nENV PATH=/host:$PATH\n"),

@@ -59,7 +59,7 @@ async fn a_created_record_is_found_while_an_older_read_is_under_way() {
 async fn a_rejected_order_updates_the_cache_with_the_records_that_it_read() {
     let backend = Backend::sqlite().await;
     let settings = Settings {
-        ttl_without_redis: Duration::from_secs(3_600),
+        ttl_without_redis: Duration::from_hours(1),
         ..Settings::default()
     };
     let cached = Cached::new(backend.row_lock(), &settings);

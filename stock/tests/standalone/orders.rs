@@ -31,7 +31,7 @@ async fn an_order_is_locked_extended_reserved_released_and_unlocked_through_the_
         [(8, 2, 0)]
     );
     assert!(place().request_id("42-lock").await.unwrap().replayed);
-    order.extend(Duration::from_secs(600)).await.unwrap();
+    order.extend(Duration::from_mins(10)).await.unwrap();
     assert_eq!(levels_of(&order.reserve().await.unwrap()), [(8, 0, 2)]);
     assert_eq!(
         levels_of(&order.release().reason("returned").await.unwrap()),

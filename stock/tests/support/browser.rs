@@ -5,34 +5,24 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use axum::http::Method;
-use hyper_util::client::legacy::connect::HttpConnector;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use reqwest::Method;
 use serde_json::{Value, json};
-use testkit::fantoccini::wd::WebDriverCompatibleCommand;
-use testkit::fantoccini::{Client, ClientBuilder};
 use testkit::{Port, Process};
-use url::{ParseError, Url};
+
+use super::http::http_client;
+
+/// The name under which WebDriver returns an element's id.
+const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 
 /// Chromium and its driver. Both end when this value is dropped.
 pub(crate) struct Browser {
-    pub(crate) page: Client,
+    http: reqwest::Client,
+    /// The URL of the WebDriver session.
+    session: String,
     _driver: Process,
     _port: Port,
     _profile: tempfile::TempDir,
-}
-
-/// The messages on the console since the last call.
-#[derive(Debug)]
-struct ConsoleLog;
-
-impl WebDriverCompatibleCommand for ConsoleLog {
-    fn endpoint(&self, base: &Url, session: Option<&str>) -> Result<Url, ParseError> {
-        base.join(&format!("session/{}/se/log", session.unwrap_or_default()))
-    }
-
-    fn method_and_body(&self, _: &Url) -> (Method, Option<String>) {
-        (Method::POST, Some(json!({"type": "browser"}).to_string()))
-    }
 }
 
 impl Browser {
@@ -68,23 +58,72 @@ impl Browser {
             },
             "goog:loggingPrefs": {"browser": "ALL"},
         });
-        let mut builder = ClientBuilder::new(HttpConnector::new());
-        builder.capabilities(capabilities.as_object().unwrap().clone());
-        let page = builder
-            .connect(&format!("http://127.0.0.1:{}", port.number()))
-            .await
-            .unwrap();
-        Self {
-            page,
+        let mut browser = Self {
+            http: http_client(),
+            session: format!("http://127.0.0.1:{}/session", port.number()),
             _driver: driver,
             _port: port,
             _profile: profile,
+        };
+        let request = json!({"capabilities": {"alwaysMatch": capabilities}});
+        let opened = browser.post("", request).await;
+        browser.session += &format!("/{}", opened["sessionId"].as_str().unwrap());
+        browser
+    }
+
+    async fn post(&self, path: &str, body: Value) -> Value {
+        self.command(Method::POST, path, Some(body)).await
+    }
+
+    /// Sends a WebDriver command, which must succeed. Returns its value.
+    async fn command(&self, method: Method, path: &str, body: Option<Value>) -> Value {
+        let mut request = self.http.request(method, format!("{}{path}", self.session));
+        if let Some(body) = body {
+            request = request.json(&body);
         }
+        let response = request.send().await.unwrap();
+        let status = response.status();
+        let mut body: Value = response.json().await.unwrap();
+        assert!(status.is_success(), "{path}: {body}");
+        body["value"].take()
+    }
+
+    /// Loads a page.
+    pub(crate) async fn goto(&self, url: &str) {
+        self.post("/url", json!({"url": url})).await;
+    }
+
+    pub(crate) async fn refresh(&self) {
+        self.post("/refresh", json!({})).await;
     }
 
     /// Runs a script. Returns its result.
     pub(crate) async fn run(&self, script: &str) -> Value {
-        self.page.execute(script, Vec::new()).await.unwrap()
+        self.post("/execute/sync", json!({"script": script, "args": []}))
+            .await
+    }
+
+    /// Types into the element that has the focus.
+    pub(crate) async fn press(&self, keys: &str) {
+        let element = self.element("document.activeElement").await;
+        self.post(&format!("{element}/value"), json!({"text": keys}))
+            .await;
+    }
+
+    /// Empties the field with this id, and types into it.
+    pub(crate) async fn fill(&self, id: &str, keys: &str) {
+        let element = self
+            .element(&format!("document.getElementById('{id}')"))
+            .await;
+        self.post(&format!("{element}/clear"), json!({})).await;
+        self.post(&format!("{element}/value"), json!({"text": keys}))
+            .await;
+    }
+
+    /// Returns the path of the element that this expression finds.
+    async fn element(&self, expression: &str) -> String {
+        let found = self.run(&format!("return {expression}")).await;
+        format!("/element/{}", found[ELEMENT].as_str().expect(expression))
     }
 
     /// Waits until this expression is true on the page, for `within` at most.
@@ -105,7 +144,7 @@ impl Browser {
 
     /// Errors and warnings on the console.
     pub(crate) async fn console_problems(&self) -> Vec<String> {
-        let log = self.page.issue_cmd(ConsoleLog).await.unwrap();
+        let log = self.post("/se/log", json!({"type": "browser"})).await;
         let entries = log.as_array().cloned().unwrap_or_default();
         let is_bad = |entry: &&Value| entry["level"] == "SEVERE" || entry["level"] == "WARNING";
         entries
@@ -115,19 +154,21 @@ impl Browser {
             .collect()
     }
 
+    /// Returns the page as a PNG file.
+    pub(crate) async fn screenshot(&self) -> Vec<u8> {
+        let encoded = self.command(Method::GET, "/screenshot", None).await;
+        BASE64_STANDARD.decode(encoded.as_str().unwrap()).unwrap()
+    }
+
     /// Saves a screenshot.
     pub(crate) async fn save_screenshot(&self, name: &str) {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("control-room");
         std::fs::create_dir_all(&folder).unwrap();
-        std::fs::write(
-            folder.join(format!("{name}.png")),
-            self.page.screenshot().await.unwrap(),
-        )
-        .unwrap();
+        std::fs::write(folder.join(format!("{name}.png")), self.screenshot().await).unwrap();
     }
 
     /// Closes the browser. Ending the driver would only kill it.
     pub(crate) async fn close(self) {
-        self.page.close().await.unwrap();
+        self.command(Method::DELETE, "", None).await;
     }
 }

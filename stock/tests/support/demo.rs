@@ -9,7 +9,7 @@ use testkit::Child;
 use crate::support::program::{STOCK, run};
 
 /// The time in which the demo reaches any of its states, even on a busy machine.
-const LONG: Duration = Duration::from_secs(300);
+const LONG: Duration = Duration::from_mins(5);
 
 /// Runs `stock demo` with these arguments, and with only these variables.
 pub(crate) async fn demo(args: &[&str], variables: &[(&str, &str)]) -> Output {

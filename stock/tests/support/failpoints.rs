@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use redlock::internals::failpoints::set;
+pub(crate) use redlock::internals::failpoints::{plant, remove};
+
 /// The lease is granted, and the row has not been read.
 pub(crate) const BEFORE_CLAIM: &str = "redlocked-before-claim";
 
@@ -21,19 +24,29 @@ pub(crate) const CLAIMED: &str = "redlocked-claimed";
 /// The rows are written and locked, without a lease.
 pub(crate) const ROW_LOCK_WRITTEN: &str = "row-lock-written";
 
+/// Calls `act` whenever this point is reached.
+pub(crate) fn always_at(moment: &str, act: impl Fn() + Send + Sync + 'static) {
+    set(moment, move || {
+        act();
+        false
+    });
+}
+
 /// Calls `act` when this point is first reached. Returns whether it has been called.
 pub(crate) fn once_at(moment: &str, act: impl Fn() + Send + Sync + 'static) -> Arc<AtomicBool> {
-    let (come, flag) = (
-        Arc::new(AtomicBool::new(false)),
-        Arc::new(AtomicBool::new(false)),
-    );
+    let (come, flag) = (Arc::new(AtomicBool::new(false)), AtomicBool::new(false));
     let told = come.clone();
-    let act = move || {
+    always_at(moment, move || {
         if !flag.swap(true, Ordering::SeqCst) {
             act();
             told.store(true, Ordering::SeqCst);
         }
-    };
-    fail::cfg_callback(moment, act).unwrap();
+    });
     come
+}
+
+/// Plants a bug for the next time that its point is reached.
+pub(crate) fn plant_once(bug: &str) {
+    let is_first = AtomicBool::new(true);
+    set(bug, move || is_first.swap(false, Ordering::SeqCst));
 }

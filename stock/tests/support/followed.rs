@@ -101,7 +101,7 @@ impl Followed {
 
     /// Prunes the whole log. Returns how many entries it had.
     pub(crate) async fn prune_all(&self) -> u64 {
-        let later = SystemTime::now() + Duration::from_secs(3_600);
+        let later = SystemTime::now() + Duration::from_hours(1);
         self.backend.store.prune(later, |_, _| {}).await.unwrap().0
     }
 
@@ -109,7 +109,7 @@ impl Followed {
     pub(crate) async fn uncommitted_changes(&self, changes: u32) -> Transaction {
         // With so long a lease, the server does not end the silent session.
         let patient = StoreOptions {
-            lease: Duration::from_secs(600),
+            lease: Duration::from_mins(10),
             ..StoreOptions::default()
         };
         let url = self.backend.url.parse().unwrap();

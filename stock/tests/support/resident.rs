@@ -10,6 +10,7 @@ use stock::{RepositoryKind, StockKey};
 use testkit::{RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, sim_locks};
+use crate::support::failpoints;
 use crate::support::service::Running;
 
 /// The stream of orders that the database does not have yet.
@@ -41,7 +42,7 @@ pub(crate) async fn serve_lagging(redis: &RedisServer) -> Running {
         settings.repository = RepositoryKind::Resident;
         settings.redis_host = Some("127.0.0.1".to_owned().into());
         settings.redis_port = redis.port();
-        settings.resident_lag = Duration::from_secs(3_600);
+        settings.resident_lag = Duration::from_hours(1);
     })
     .await
 }
@@ -58,7 +59,7 @@ pub(crate) struct SyncPause;
 
 impl Drop for SyncPause {
     fn drop(&mut self) {
-        fail::remove("resident-kept-out");
+        failpoints::remove("resident-kept-out");
     }
 }
 
@@ -66,6 +67,6 @@ impl Drop for SyncPause {
 pub(crate) async fn pause_sync(redis: &RedisServer) -> SyncPause {
     let is_idle = async || matches!(redis.command(&["XLEN", ORDERS]).await, Ok(Reply::Int(0)));
     eventually(is_idle).await;
-    fail::cfg("resident-kept-out", "return").unwrap();
+    failpoints::plant("resident-kept-out");
     SyncPause
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 use testkit::{Delivery, Direction, Proxy};
 
 use crate::support::backends::Backend;

@@ -34,7 +34,7 @@ async fn the_control_room_fits_a_phone_switches_themes_and_works_by_keyboard() {
             .await;
     }
     let browser = Browser::open(PHONE.0, PHONE.1).await;
-    browser.page.goto(&running.url("/")).await.unwrap();
+    browser.goto(&running.url("/")).await;
     browser
         .until_true(
             PATIENCE,
@@ -60,14 +60,7 @@ async fn the_control_room_fits_a_phone_switches_themes_and_works_by_keyboard() {
         browser
             .run("document.querySelector('#theme').focus(); return null")
             .await;
-        browser
-            .page
-            .active_element()
-            .await
-            .unwrap()
-            .send_keys("\u{e007}")
-            .await
-            .unwrap();
+        browser.press("\u{e007}").await;
         browser
             .until_true(
                 PATIENCE,
@@ -94,7 +87,7 @@ async fn the_control_room_fits_a_phone_switches_themes_and_works_by_keyboard() {
 async fn the_control_room_asks_for_the_token_and_shows_when_the_service_is_down() {
     let running = Running::start(Mode::Service, &[("STOCK_API_TOKEN", "open-sesame")]).await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
-    browser.page.goto(&running.url("/")).await.unwrap();
+    browser.goto(&running.url("/")).await;
     let log_in = async |token: &str| {
         browser
             .until_true(
@@ -102,14 +95,7 @@ async fn the_control_room_asks_for_the_token_and_shows_when_the_service_is_down(
                 "document.activeElement === document.querySelector('#token')",
             )
             .await;
-        browser
-            .page
-            .active_element()
-            .await
-            .unwrap()
-            .send_keys(&format!("{token}\u{e007}"))
-            .await
-            .unwrap();
+        browser.press(&format!("{token}\u{e007}")).await;
     };
     log_in("something else").await;
     browser
@@ -160,7 +146,7 @@ async fn the_control_room_sorts_records_by_article() {
         Stub::start().await,
         Browser::open(DESKTOP.0, DESKTOP.1).await,
     );
-    browser.page.goto(&stub.url).await.unwrap();
+    browser.goto(&stub.url).await;
     stub.say(&format!("event: room\ndata: {room}\n\n")).await;
     browser
         .until_true(
@@ -191,7 +177,7 @@ async fn the_control_room_survives_malformed_events_disconnects_and_a_revoked_to
     };
     let stub = Stub::start().await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
-    browser.page.goto(&stub.url).await.unwrap();
+    browser.goto(&stub.url).await;
     let says = async |text: &str| {
         browser
             .until_true(
@@ -263,7 +249,7 @@ async fn the_control_room_survives_malformed_events_disconnects_and_a_revoked_to
 async fn swagger_ui_works_under_its_content_security_policy_and_fits_a_phone() {
     let running = Running::start(Mode::Service, &[]).await;
     let browser = Browser::open(PHONE.0, PHONE.1).await;
-    browser.page.goto(&running.url("/docs/")).await.unwrap();
+    browser.goto(&running.url("/docs/")).await;
     browser
         .until_true(
             PATIENCE,

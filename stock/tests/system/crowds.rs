@@ -22,7 +22,7 @@ const SMALL: &str = "ulimit -n 1024; ulimit -d 524288";
 /// Docker and systemd set only the soft limit of files to 1,024.
 const USUAL: &str = "ulimit -S -n 1024; ulimit -d 524288";
 
-const TIME_LIMIT: Duration = Duration::from_secs(120);
+const TIME_LIMIT: Duration = Duration::from_mins(2);
 
 const WARNING: &str = "the open file limit is too low for STOCK_CLIENTS";
 

@@ -1,7 +1,8 @@
 //! Instances, commands and databases whose clock is wrong, through libfaketime.
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
+use jiff::Timestamp;
 use testkit::{PATIENCE, SqlServer};
 
 use crate::support::backends::Backend;
@@ -72,8 +73,8 @@ async fn prune_with_clocks(of_instance: &str, of_database: &str) {
     service.logged(awaited, PATIENCE).await.unwrap();
     let prune = async |before: &str| shop.run(&["logs", "prune", "--before", before]).await;
     let by_age = prune("90d").await;
-    let tomorrow = SystemTime::now() + Duration::from_secs(86_400);
-    let by_date = prune(&humantime::format_rfc3339(tomorrow).to_string()).await;
+    let tomorrow = Timestamp::now() + Duration::from_hours(24);
+    let by_date = prune(&tomorrow.to_string()).await;
 
     let counts =
         "SELECT COUNT(*) FROM product_stock_logs UNION ALL SELECT COUNT(*) FROM stock_holds";
@@ -91,8 +92,8 @@ async fn prune_with_clocks(of_instance: &str, of_database: &str) {
         by_age.has_error("", CLOCKS_DIFFER).has_messages(1);
     }
 
-    let long_ago = SystemTime::now() - Duration::from_secs(100 * 86_400);
-    let said = prune(&humantime::format_rfc3339(long_ago).to_string()).await;
+    let long_ago = Timestamp::now() - Duration::from_hours(100 * 24);
+    let said = prune(&long_ago.to_string()).await;
     assert_eq!(said.status == Some(0), of_database != "-365d", "{said:#?}");
     // Retention has left the second order, so only the command can remove it.
     prune("88d").await;

@@ -43,7 +43,7 @@ async fn back_up_during_a_sale(operator: &Operator) -> Range<u64> {
     };
     let sell_more = async || {
         let goal = sold.load(SeqCst) + 30;
-        eventually_within(Duration::from_secs(120), async || sold.load(SeqCst) >= goal).await;
+        eventually_within(Duration::from_mins(2), async || sold.load(SeqCst) >= goal).await;
         goal
     };
     let back_up = async {

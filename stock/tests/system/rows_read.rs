@@ -80,7 +80,7 @@ async fn check(tables: Tables) {
 }
 
 fn in_2021() -> SystemTime {
-    SystemTime::UNIX_EPOCH + Duration::from_secs(51 * 365 * 86_400)
+    SystemTime::UNIX_EPOCH + Duration::from_hours(18615 * 24)
 }
 
 /// Pruning an entry costs the same, whatever the size of its basket.

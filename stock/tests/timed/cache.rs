@@ -1,5 +1,6 @@
 //! How soon pages show a change, the cache with a Redis that hangs, and a cache that is warmed.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use stock::internals::cache::Settings;
@@ -56,12 +57,9 @@ async fn a_hung_cache_redis_delays_reads_and_writes_only_briefly() {
         assert_eq!(instance.lock(key).await.version, version);
         assert_eq!(instance.read(key).await.record.version, version);
         let missing = instance.cached.read(fresh_key()).await;
-        assert!(
-            matches!(
-                missing,
-                Err(RepositoryError::Rejected(Rejection::NotFound { .. }))
-            ),
-            "{missing:?}"
+        assert_matches!(
+            missing,
+            Err(RepositoryError::Rejected(Rejection::NotFound { .. }))
         );
         slowest = slowest.max(asked.elapsed());
     }

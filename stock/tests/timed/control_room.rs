@@ -33,7 +33,7 @@ async fn the_control_room_shows_record_levels_and_dead_or_hung_nodes_within_seco
         .await;
 
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
-    browser.page.goto(&running.url("/")).await.unwrap();
+    browser.goto(&running.url("/")).await;
     for number in 1..=5 {
         browser.until_true(PATIENCE, &node(number, "up")).await;
     }
@@ -100,7 +100,7 @@ async fn the_control_room_shows_record_levels_and_dead_or_hung_nodes_within_seco
 async fn the_demo_pages_buttons_freeze_kill_and_restart_a_lock_node() {
     let running = Running::start(Mode::Demo, &[]).await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
-    browser.page.goto(&running.url("/")).await.unwrap();
+    browser.goto(&running.url("/")).await;
     browser.until_true(PATIENCE, &node(2, "up")).await;
     let press = async |action: &str| {
         // Uses only the keyboard here, too.
@@ -108,14 +108,7 @@ async fn the_demo_pages_buttons_freeze_kill_and_restart_a_lock_node() {
             "document.querySelector('[data-node=\"2\"] button[aria-label^=\"{action} \"]').focus(); return null"
         );
         browser.run(&find).await;
-        browser
-            .page
-            .active_element()
-            .await
-            .unwrap()
-            .send_keys("\u{e007}")
-            .await
-            .unwrap();
+        browser.press("\u{e007}").await;
     };
     for (action, state) in [("freeze", "hung"), ("unfreeze", "up"), ("kill", "down")] {
         press(action).await;

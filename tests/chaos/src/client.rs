@@ -54,7 +54,7 @@ struct Work {
 pub async fn serve() -> anyhow::Result<()> {
     let mut lines = BufReader::new(tokio::io::stdin()).lines();
     let orders: Orders = serde_json::from_str(&lines.next_line().await?.context("no orders")?)?;
-    plant(orders.bug.as_deref())?;
+    plant(orders.bug.as_deref());
     let redlock = locks(&orders)?;
     if orders.warms_up {
         vote(&redlock).await?;
@@ -88,14 +88,10 @@ pub async fn serve() -> anyhow::Result<()> {
 }
 
 /// Plants bugs in this process. Their names are separated by commas.
-fn plant(bugs: Option<&str>) -> anyhow::Result<()> {
-    let mut planted = bugs
-        .unwrap_or_default()
-        .split(',')
-        .filter(|bug| !bug.is_empty());
-    planted
-        .try_for_each(|bug| fail::cfg(bug, "return"))
-        .map_err(|error| anyhow::anyhow!("a bug cannot be planted: {error}"))
+fn plant(bugs: Option<&str>) {
+    for bug in bugs.unwrap_or_default().split(',') {
+        redlock::internals::failpoints::plant(bug);
+    }
 }
 
 fn locks(orders: &Orders) -> anyhow::Result<Redlock> {

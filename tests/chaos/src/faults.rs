@@ -20,7 +20,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 
 /// How long servers or clients may take to recover from a fault, on a busy machine.
-const RECOVERY: Duration = Duration::from_secs(60);
+const RECOVERY: Duration = Duration::from_mins(1);
 
 /// A fault that lasts for a while.
 pub(crate) trait Fault: fmt::Debug + Send + Sync {

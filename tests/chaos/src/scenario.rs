@@ -71,7 +71,7 @@ impl Scenario {
         let left = Duration::from_secs((left + Duration::from_millis(500)).as_secs());
         let most = match self.stage {
             Stage::Load(_) => left,
-            _ => Duration::from_secs(60),
+            _ => Duration::from_mins(1),
         };
         left.clamp(self.length, self.length.max(most))
     }

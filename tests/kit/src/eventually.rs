@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 ///
 /// The limit proves nothing about speed. If a timer could also end the wait, such as the ttl of a
 /// key, the test must set that timer to a much longer time.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const PATIENCE: Duration = Duration::from_mins(1);
 
 /// The pause between two checks. It is too short to slow a test down.
 const PAUSE: Duration = Duration::from_millis(5);

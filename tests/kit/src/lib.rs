@@ -36,8 +36,6 @@ mod stock;
 pub use child::Child;
 pub use error::{FaultError, StartError};
 pub use eventually::{PATIENCE, eventually, eventually_within};
-#[cfg(feature = "browser")]
-pub use fantoccini;
 pub use pasted::{PASSWORD_ENDS, UrlWithSecret, pasted_passwords, urls_with_secret};
 pub use port::Port;
 pub use process::Process;

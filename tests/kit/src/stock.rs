@@ -16,7 +16,7 @@ use crate::error::StartError;
 use crate::folder::Folder;
 
 /// How long the service may take to listen, or to shut down.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A `stock serve` that listens. It is a [`Child`], so it is killed when it is dropped.
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! Records what a release of `stock` stores and answers, and replays it.
 
 use std::path::Path;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
@@ -198,7 +198,7 @@ async fn fill(site: &Site, stock: &Path) -> anyhow::Result<String> {
     store(&instance, &script::pruned()).await?;
     // The command takes whole seconds.
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
+    let now = format!("{:.0}", jiff::Timestamp::now());
     let prune = ["logs", "prune", "--before", &now];
     site.expect(stock, &prune).await?;
 

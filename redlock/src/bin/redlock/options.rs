@@ -9,11 +9,9 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use redlock::RestartGuard;
-use redlock::internals::DEFAULT_TTL;
+use redlock::internals::{DEFAULT_TTL, format_duration};
 
-pub(crate) use self::values::{
-    Wait, format_excessive_time, format_flag_time, parse_restart_guard, parse_time,
-};
+pub(crate) use self::values::{Wait, format_excessive_time, parse_restart_guard, parse_time};
 use self::values::{parse_slots, parse_wait};
 
 /// Fault-tolerant locks over independent Redis nodes, for shells and cron.
@@ -331,7 +329,7 @@ impl NodeOptions {
 /// Returns the flags to suggest for a lease of `ttl`, including `--max-ttl` if `ttl` exceeds the
 /// current `max_ttl`.
 pub(crate) fn suggest_ttl_flags(ttl: Duration, max_ttl: Duration) -> String {
-    let time = format_flag_time(ttl);
+    let time = format_duration(ttl);
     if ttl <= max_ttl {
         return format!("`--ttl {time}`");
     }

@@ -7,11 +7,11 @@ use std::fmt::Display;
 use std::io::{self, Write as _};
 use std::time::Duration;
 
-use redlock::internals::hide_assigned_value;
+use redlock::internals::{format_duration, hide_assigned_value};
 use redlock::{Cause, LockError, LossReason, NodeFailure, TtlProblem};
 use serde_json::{Map, Value, json};
 
-use crate::options::{format_excessive_time, format_flag_time};
+use crate::options::format_excessive_time;
 use crate::status::{
     COMMAND_NOT_FOUND, COMMAND_NOT_STARTABLE, CONTENDED, LOCK_LOST, SYSTEM_ERROR, UNAVAILABLE,
     USAGE_ERROR,
@@ -341,7 +341,7 @@ impl From<LockError> for FatalError {
             } => Self::usage(format!(
                 "--at-least: {} is too long: with --shared, at most the --max-ttl of {} is allowed",
                 format_excessive_time(*ttl),
-                format_flag_time(*max_ttl),
+                format_duration(*max_ttl),
             )),
             LockError::InvalidTtl {
                 ttl,

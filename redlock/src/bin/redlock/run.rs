@@ -15,7 +15,7 @@ pub(crate) mod watchdog;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use redlock::internals::DEFAULT_REMEMBER_TOKENS;
+use redlock::internals::{DEFAULT_REMEMBER_TOKENS, format_duration};
 use redlock::{Guard, Redlock, ReleaseError};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
@@ -25,7 +25,7 @@ use self::signals::Signals;
 use self::supervisor::{JobEnd, JobTiming, Supervisor};
 use self::target::LockTarget;
 use self::watchdog::Watchdog;
-use crate::options::{IfHeld, Run, Wait, format_flag_time};
+use crate::options::{IfHeld, Run, Wait};
 use crate::output::{self, FatalError, Output, stderr};
 use crate::settings::NodeUrls;
 use crate::status::{Exit, OK};
@@ -106,7 +106,7 @@ fn late_host_rerun_warning(options: &Run) -> Option<String> {
         format!(
             "--wait is longer than the --at-least of {}, so a host that reaches the nodes late may \
              run the command again; make --at-least longer than --wait",
-            format_flag_time(options.at_least)
+            format_duration(options.at_least)
         )
     })
 }

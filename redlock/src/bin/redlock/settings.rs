@@ -4,12 +4,11 @@ use std::env::{self, VarError};
 use std::path::Path;
 
 use redis::{ClientTlsConfig, TlsCertificates};
-use redlock::internals::{TlsFiles, has_tls, may_be_secret, split_urls};
+use redlock::internals::{TlsFiles, format_duration, has_tls, may_be_secret, split_urls};
 use redlock::{Builder, ConfigError, Node as _, RedisNode, Redlock, RestartGuard};
 
 use crate::options::{
-    NodeOptions, format_excessive_time, format_flag_time, parse_restart_guard, parse_time,
-    suggest_ttl_flags,
+    NodeOptions, format_excessive_time, parse_restart_guard, parse_time, suggest_ttl_flags,
 };
 use crate::output::{FatalError, Output};
 
@@ -152,20 +151,20 @@ impl NodeUrls {
             &ConfigError::InvalidTtl { ttl, problem } => {
                 let is_max_ttl = options.max_ttl == Some(ttl);
                 let flag = if is_max_ttl { "--max-ttl" } else { "--ttl" };
-                format!("{flag}: {} is too short: {problem}", format_flag_time(ttl))
+                format!("{flag}: {} is too short: {problem}", format_duration(ttl))
             }
             &ConfigError::MaxTtlBelowTtl { max_ttl, ttl } => format!(
                 "--ttl: {} is longer than the --max-ttl of {}; use a shorter one, or {}",
                 format_excessive_time(ttl),
-                format_flag_time(max_ttl),
+                format_duration(max_ttl),
                 suggest_ttl_flags(ttl, max_ttl),
             ),
             &ConfigError::MaxTtlTooLong { max_ttl, allowed } => format!(
                 "--max-ttl: {} is longer than the --remember-tokens of {}; use a shorter one, or \
                  `--remember-tokens {}`",
                 format_excessive_time(max_ttl),
-                format_flag_time(allowed),
-                format_flag_time(max_ttl),
+                format_duration(allowed),
+                format_duration(max_ttl),
             ),
             ConfigError::InvalidCertificate { flag, .. } => format!("{flag}: {error}"),
             ConfigError::InvalidNodeTimeout { .. } => {

@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, CommandFactory as _, Parser as _};
+use redlock::internals::parse_duration;
 
 use crate::options::{Cli, Command};
 use crate::output::{FatalError, NO_SHELL_HINT, Output};
@@ -152,8 +153,7 @@ fn misplaced_value<'a>(option: &Arg, following: &[&'a str]) -> Option<(String, &
     let mut times = [2, 3]
         .into_iter()
         .filter_map(|count| following.get(..count));
-    let time =
-        times.find(|time| humantime::parse_duration(&time.join(" ").to_lowercase()).is_ok())?;
+    let time = times.find(|time| parse_duration(&time.join(" ").to_lowercase()).is_some())?;
     let meant = time.concat().to_lowercase();
     Some((
         format!("takes a time without spaces, such as `{meant}`"),

@@ -5,7 +5,6 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -14,6 +13,7 @@ use crate::failpoint::planted;
 use crate::lease::Lease;
 use crate::lock::Guard;
 use crate::metrics;
+use crate::mutex::Mutex;
 
 /// A name that this worker holds, as [`Distribution::run`](crate::Distribution::run) passes it to
 /// your task.

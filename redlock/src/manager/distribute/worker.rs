@@ -22,7 +22,7 @@ use crate::protocol::distribution::group::Group;
 use crate::protocol::resource::MAX_READERS;
 
 /// A problem that lasts is logged this often.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
 pub(super) struct Worker<'a> {
     settings: &'a Settings,

@@ -19,7 +19,7 @@ use crate::error::NodeError;
 /// longer.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an attempt may keep running after it has timed out.
-const TIMED_OUT_ATTEMPT_GRACE_PERIOD: Duration = Duration::from_secs(60);
+const TIMED_OUT_ATTEMPT_GRACE_PERIOD: Duration = Duration::from_mins(1);
 
 /// The attempts to connect to one node.
 pub(super) struct ConnectAttempts<S> {

@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::error::{Cause, NodeError};
+use crate::mutex::Mutex;
 
 /// A step of connecting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

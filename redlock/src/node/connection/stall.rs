@@ -7,10 +7,10 @@
 
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
+use crate::mutex::Mutex;
 use crate::protocol::renewal::renewal_retry_delay;
 
 /// The bounds of the pauses between spare connections.

@@ -23,7 +23,7 @@ use crate::protocol::resource::Claim;
 use crate::protocol::restart::RestartGuard;
 
 /// No key expires during a test, unless its server freezes.
-const TTL: Duration = Duration::from_secs(600);
+const TTL: Duration = Duration::from_mins(10);
 
 fn claim(key: &str, value: &str) -> Arc<Claim> {
     Arc::new(Claim::new([key.to_owned()].into(), value))

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::select_ok;
-use parking_lot::Mutex;
 use redis::aio::MultiplexedConnection;
 use redis::io::tcp::TcpSettings;
 use redis::io::tcp::socket2::{SockRef, TcpKeepalive};
@@ -29,6 +28,7 @@ use super::threads::BlockingThreads;
 #[cfg(feature = "tls-no-provider")]
 use super::tls::{self, TlsSettings};
 use crate::error::Cause;
+use crate::mutex::Mutex;
 use crate::node::Peers;
 use crate::node::connection::{ConnectProgress, ConnectStep, HostName};
 use crate::node::shards::ShardGuard;
@@ -113,10 +113,10 @@ impl Dialer {
 
     /// Whether the server's certificate is not checked.
     pub(super) fn skips_certificate_check(&self) -> bool {
-        #[cfg(feature = "tls-no-provider")]
-        return self.tls.skips_certificate_check();
-        #[cfg(not(feature = "tls-no-provider"))]
-        false
+        cfg_select! {
+            feature = "tls-no-provider" => self.tls.skips_certificate_check(),
+            _ => false,
+        }
     }
 
     /// Connects to the server of `info`, and logs in.

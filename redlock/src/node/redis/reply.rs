@@ -293,7 +293,7 @@ mod tests {
             info.clock_ahead_ms.unwrap() < -1_000_000,
             "1970 is long ago"
         );
-        assert_eq!(info.max_ttl, Some(Duration::from_secs(60)));
+        assert_eq!(info.max_ttl, Some(Duration::from_mins(1)));
     }
 
     #[test]
@@ -343,7 +343,7 @@ mod tests {
         let max_ttl = Value::Array([1, 1, 60_000].map(Value::Int).to_vec());
         let info = decode_info(&Value::Array(vec![Value::Nil, max_ttl])).unwrap();
         assert!(info.is_withheld);
-        assert_eq!(info.max_ttl, Some(Duration::from_secs(60)));
+        assert_eq!(info.max_ttl, Some(Duration::from_mins(1)));
         assert!(decode_info(&Value::Int(1)).is_err());
     }
 }

@@ -5,13 +5,13 @@ pub(super) mod replies;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use redis::{Cmd, Value};
 use tokio::time::Instant;
 
 use super::call::start_evalsha_command;
 use super::cluster::{argument_at, key_slot};
 use super::script::SHARD_SCRIPT;
+use crate::mutex::Mutex;
 use crate::node::marker::FACT_COMPARISON_INTERVAL;
 use crate::node::shards::ShardGuard;
 use crate::protocol::fencing::COUNTER_KEY_PREFIX;

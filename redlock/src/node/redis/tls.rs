@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 
-use parking_lot::Mutex;
 use redis::{ClientTlsConfig, ConnectionAddr, ErrorKind, RedisResult, TlsCertificates};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
@@ -20,6 +19,7 @@ use super::threads::BlockingThreads;
 use super::url;
 use crate::background;
 use crate::error::ConfigError;
+use crate::mutex::Mutex;
 use crate::node::UNVERIFIED_CERTIFICATE_WARNING;
 
 const NO_PROVIDER_MESSAGE: &str = "rustls has no crypto provider; call `install_default()` on \

@@ -18,7 +18,6 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::future::{join_all, select_ok};
 use futures_util::stream::FuturesUnordered;
-use parking_lot::Mutex;
 use rand::seq::SliceRandom as _;
 use redis::aio::MultiplexedConnection;
 use redis::{Cmd, RedisError, RedisResult, Value};
@@ -36,6 +35,7 @@ use super::script::Script;
 use super::session::{GuardedCluster, RedisSession};
 use super::shard::replies;
 use crate::error::{Cause, NodeError};
+use crate::mutex::Mutex;
 use crate::node::connection::{CallError, ConnectProgress, ConnectStep};
 use crate::node::shards::ShardGuard;
 

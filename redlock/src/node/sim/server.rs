@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::counters::{CounterTtl, Counters};
 use super::marker::SimMarker;
 use crate::clock::Clock;
 use crate::error::NodeError;
+use crate::mutex::Mutex;
 use crate::node::{Marker, NodeInfo, Reply, Request, Response};
 use crate::protocol::fencing::{FencingToken, counter_key, raised_counter};
 use crate::protocol::limits::{millis_rounded_up, reported_max_ttl_lifetime};

@@ -4,11 +4,10 @@
 //! else arrives, until the client notices that the connection is dead.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, MutexGuard, Weak};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use parking_lot::{Mutex, MutexGuard};
 use rand::RngExt as _;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -18,6 +17,7 @@ use super::network::SimNetwork;
 use super::server::{Caller, Server, StopListener, deliver_notices};
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
+use crate::mutex::Mutex;
 use crate::node::connection::{
     Call, CallError, CallLimits, CallOptions, HandshakeOptions, Notice, PendingRequest, Session,
     Transport,

@@ -1,5 +1,7 @@
 //! `redlock release`: taking away the lock of another client.
 
+use std::assert_matches;
+
 use testkit::{Mode, Proxy, RedisServer, Reply, cli};
 
 use crate::support::cli::{
@@ -155,10 +157,7 @@ async fn a_renewing_holder_cannot_restore_its_lock_during_a_slow_forced_release(
 #[tokio::test]
 async fn forced_release_reports_success_only_if_the_holder_has_lost_the_lock() {
     let result = release_from_afar([0, 0, 60, 60, 120]).await;
-    assert!(
-        matches!(result, (Some(0), true) | (Some(75), false)),
-        "{result:?}"
-    );
+    assert_matches!(result, (Some(0), true) | (Some(75), false));
 }
 
 #[tokio::test]

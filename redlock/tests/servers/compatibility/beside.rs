@@ -1,6 +1,7 @@
 //! Clients of the last release and of the present version on one name. `cargo xtask beside` builds
 //! the release, and runs these tests.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -174,7 +175,7 @@ async fn readers_and_writers_of_different_versions_exclude_each_other() -> anyho
         let mut run = locks::command(&old, &urls);
         run.args(["run", "-r", name, "--wait", "0", "--", "true"]);
         let status = programs::output(run).await?.status.code();
-        assert!(matches!(status, Some(0 | 75)), "{status:?}");
+        assert_matches!(status, Some(0 | 75));
         anyhow::Ok(status == Some(0))
     };
 

@@ -1,5 +1,7 @@
 //! `inspect` shows the state of a lock on each node.
 
+use std::assert_matches;
+
 use redlock::NodeState;
 use testkit::RedisServer;
 
@@ -27,8 +29,9 @@ async fn inspect_tells_free_held_and_failed_apart() {
         "{inspection}"
     );
     assert_eq!(inspection.nodes[1].state, NodeState::Free, "{inspection}");
-    assert!(
-        matches!(inspection.nodes[2].state, NodeState::Error(_)),
+    assert_matches!(
+        inspection.nodes[2].state,
+        NodeState::Error(_),
         "{inspection}"
     );
     drop(guard);

@@ -1,5 +1,6 @@
 //! The end of a lease is noticed in time, and causes no harm.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use redlock::{Cause, ExtendError, LockError, LossReason, ReleaseError};
@@ -23,10 +24,7 @@ async fn an_expired_guard_cannot_extend_or_release_the_next_holders_lock() {
     assert!(!expired.is_valid());
     assert_eq!(expired.validity(), Duration::ZERO);
     let extended = expired.extend(LONG_TTL).await;
-    assert!(
-        matches!(extended, Err(ExtendError::Lost(LossReason::Deadline))),
-        "{extended:?}"
-    );
+    assert_matches!(extended, Err(ExtendError::Lost(LossReason::Deadline)));
 
     let next = other.lock("order:42").wait(PATIENCE).await.unwrap();
     assert!(expired.extend(LONG_TTL).await.is_err());
@@ -62,10 +60,7 @@ async fn a_release_after_the_nodes_have_lost_the_lease_is_an_error() {
         .max_hold(millis(50))
         .run(async |lease| lease.lost().await)
         .await;
-    assert!(
-        matches!(ran, Err(redlock::RunError::Lost(LossReason::MaxHold))),
-        "{ran:?}"
-    );
+    assert_matches!(ran, Err(redlock::RunError::Lost(LossReason::MaxHold)));
 }
 
 #[tokio::test]
@@ -124,6 +119,6 @@ async fn a_ttl_above_max_ttl_is_rejected_on_acquire_and_on_extend() {
     );
     let guard = redlock.try_lock("order:42").ttl(4 * SECOND).await.unwrap();
     let error = guard.extend(5 * SECOND).await.unwrap_err();
-    assert!(matches!(error, ExtendError::InvalidTtl { .. }), "{error}");
+    assert_matches!(error, ExtendError::InvalidTtl { .. }, "{error}");
     assert!(guard.is_valid());
 }

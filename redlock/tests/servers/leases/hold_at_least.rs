@@ -8,7 +8,7 @@ use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::{SECOND, builder_for, command, connected, lock_keys, long_lived, millis};
 
-const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+const WEEK: Duration = Duration::from_hours(7 * 24);
 
 #[tokio::test]
 async fn a_release_frees_the_lock_at_once_when_hold_at_least_has_passed() {

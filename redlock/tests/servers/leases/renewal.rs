@@ -1,9 +1,12 @@
 //! Renewal: a held lock stays held, a lost one is reported, and an ended one stays ended.
 
+use std::assert_matches;
+
+use futures_util::future::try_join_all;
 use redlock::{ExtendError, LossReason};
 use testkit::{PATIENCE, RedisServer, Restart};
 
-use crate::support::{LONG_TTL, SECOND, command, connected, long_lived};
+use crate::support::{LONG_TTL, SECOND, builder_for, command, long_lived, warmed_up};
 
 /// If half of the nodes lose the key, renewal continues. If one more loses it, no quorum holds it,
 /// and the lease is lost at once.
@@ -24,10 +27,7 @@ async fn a_lease_that_a_quorum_no_longer_holds_is_lost_before_its_deadline() {
         command(server, &["SET", "job", "another"]).await;
     }
     let extended = guard.extend(LONG_TTL).await;
-    assert!(
-        matches!(extended, Err(ExtendError::Lost(LossReason::Quorum))),
-        "{extended:?}"
-    );
+    assert_matches!(extended, Err(ExtendError::Lost(LossReason::Quorum)));
     assert!(!guard.is_valid());
     assert_eq!(guard.lost().await, LossReason::Quorum);
     assert_eq!(
@@ -56,10 +56,7 @@ async fn an_extension_needs_a_quorum_of_all_nodes() {
     testkit::eventually(|| async { !servers[4].keys("job").await.is_empty() }).await;
     servers[4].kill().await.unwrap();
     let extended = guard.extend(LONG_TTL).await;
-    assert!(
-        matches!(extended, Err(ExtendError::Unavailable { .. })),
-        "{extended:?}"
-    );
+    assert_matches!(extended, Err(ExtendError::Unavailable { .. }));
     assert!(guard.is_valid(), "an outage during an extension is no loss");
     for server in &servers[..2] {
         server.restart(Restart::Empty).await.unwrap();
@@ -71,17 +68,13 @@ async fn an_extension_needs_a_quorum_of_all_nodes() {
 async fn renewals_of_many_leases_are_batched_into_few_commands() {
     const LEASES: usize = 4_000;
     let server = RedisServer::start().await.unwrap();
-    let redlock = connected(std::slice::from_ref(&server)).await;
-    let mut guards = Vec::with_capacity(LEASES);
-    for lease in 0..LEASES {
-        guards.push(
-            redlock
-                .lock(format!("lease:{lease}"))
-                .ttl(6 * SECOND)
-                .await
-                .unwrap(),
-        );
-    }
+    // Long enough to survive a busy machine. The leases are taken at once, so that they fall due
+    // together at any speed.
+    let ttl = 45 * SECOND;
+    let builder = builder_for(std::slice::from_ref(&server)).node_timeout(ttl / 3);
+    let redlock = warmed_up(builder.ttl(ttl).max_ttl(ttl)).await;
+    let lock = |lease| redlock.lock(format!("lease:{lease}")).into_future();
+    let guards = try_join_all((0..LEASES).map(lock)).await.unwrap();
     command(&server, &["CONFIG", "RESETSTAT"]).await;
     let counts = async || {
         let stats = command(&server, &["INFO", "commandstats"]).await;
@@ -93,7 +86,7 @@ async fn renewals_of_many_leases_are_batched_into_few_commands() {
         // Each renewal reads the owner of the key. Other operations do not.
         (count("cmdstat_get:calls="), count("cmdstat_evalsha:calls="))
     };
-    testkit::eventually(async || counts().await.0 >= 2 * LEASES).await;
+    testkit::eventually(async || counts().await.0 >= LEASES).await;
     let (renewals, commands) = counts().await;
     println!("{renewals} renewals in {commands} commands");
     assert!(

@@ -1,5 +1,6 @@
 //! At most one client holds the lock at a time, and each client gets a turn.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
@@ -62,7 +63,7 @@ async fn several_keys_are_taken_together_or_not_at_all() {
     let redlock = long_lived(&servers).await;
     let one = redlock.lock("sku:2").await.unwrap();
     let both = redlock.try_lock(["sku:1", "sku:2"]).await;
-    assert!(matches!(both, Err(LockError::Contended { .. })), "{both:?}");
+    assert_matches!(both, Err(LockError::Contended { .. }));
     // If the refused attempt had left a key, this would fail.
     let other = redlock.lock("sku:1").wait(PATIENCE).await.unwrap();
     drop((one, other));
@@ -72,10 +73,7 @@ async fn several_keys_are_taken_together_or_not_at_all() {
         .await
         .unwrap();
     let swapped = redlock.try_lock(["sku:1", "sku:2"]).await;
-    assert!(
-        matches!(swapped, Err(LockError::Contended { .. })),
-        "{swapped:?}"
-    );
+    assert_matches!(swapped, Err(LockError::Contended { .. }));
     both.release().await.unwrap();
     testkit::eventually(|| async { lock_keys(&servers).await.is_empty() }).await;
 }

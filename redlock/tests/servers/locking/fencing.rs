@@ -1,5 +1,7 @@
 //! Tokens always grow, with any quorum of nodes and any counters.
 
+use std::assert_matches;
+
 use redlock::{Cause, FencingToken, LockError, Redlock};
 use testkit::{PATIENCE, RedisServer, Restart};
 
@@ -228,15 +230,9 @@ async fn fence_floor_lifts_tokens_above_a_stored_token_after_the_nodes_lose_data
         .lock("job")
         .fence_floor(FencingToken::new((1 << 53) - 1).unwrap())
         .await;
-    assert!(
-        matches!(refused, Err(LockError::InvalidFenceFloor { .. })),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(LockError::InvalidFenceFloor { .. }));
     let refused = other.lock("job").fence_floor(u64::MAX).await;
-    assert!(
-        matches!(refused, Err(LockError::InvalidFenceFloor { .. })),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(LockError::InvalidFenceFloor { .. }));
 }
 
 #[tokio::test]
@@ -351,16 +347,10 @@ async fn an_oversized_fence_floor_and_a_zero_max_hold_are_rejected() {
     let redlock = connected(&servers).await;
     for floor in [(1_u64 << 53) - 2, redlock::MAX_FENCE_FLOOR + 1] {
         let refused = redlock.lock("job").fence_floor(floor).await;
-        assert!(
-            matches!(refused, Err(LockError::InvalidFenceFloor { .. })),
-            "{refused:?}"
-        );
+        assert_matches!(refused, Err(LockError::InvalidFenceFloor { .. }));
     }
     let refused = redlock.lock("job").max_hold(millis(0)).await;
-    assert!(
-        matches!(refused, Err(LockError::InvalidMaxHold)),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(LockError::InvalidMaxHold));
     let endless = builder_for(&servers)
         .node_timeout(std::time::Duration::MAX)
         .wait(None)

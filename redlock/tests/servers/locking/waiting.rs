@@ -1,5 +1,6 @@
 //! Waiting for a lock: what it costs the nodes, and how it ends.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use redlock::{Cause, LockError, NodeState};
@@ -57,10 +58,10 @@ async fn the_client_unsubscribes_from_release_notices_when_its_last_waiter_leave
     waiter.abort();
     let _ = waiter.await;
     testkit::eventually(|| async { listeners().await == before }).await;
-    assert!(matches!(
+    assert_matches!(
         redlock.inspect("order:42").await.nodes[0].state,
         NodeState::Held { .. }
-    ));
+    );
     drop(guard);
 }
 
@@ -117,10 +118,7 @@ async fn a_contended_attempt_sends_no_release_to_the_nodes_that_rejected_it() {
     let before = all().await;
     for _ in 0..ATTEMPTS {
         let refused = other.try_lock("order:42").await;
-        assert!(
-            matches!(refused, Err(LockError::Contended { .. })),
-            "{refused:?}"
-        );
+        assert_matches!(refused, Err(LockError::Contended { .. }));
         // The requests are apart from each other, so they do not travel together.
         tokio::time::sleep(millis(10)).await;
     }
@@ -137,10 +135,7 @@ async fn a_lock_request_with_a_zero_wait_still_makes_one_attempt() {
     let (redlock, other) = (connected(&servers).await, connected(&servers).await);
     let held = other.lock("job").await.unwrap();
     let refused = redlock.lock("job").wait(Duration::ZERO).await;
-    assert!(
-        matches!(refused, Err(LockError::TimedOut { .. })),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(LockError::TimedOut { .. }));
     held.release().await.unwrap();
     // The lock is contended, and this release is still in flight when the next request comes.
     drop(redlock.lock("job").await.unwrap());

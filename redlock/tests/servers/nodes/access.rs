@@ -1,6 +1,8 @@
 //! Users, passwords and permissions, and the errors about them: they name each node, and show no
 //! secrets.
 
+use std::assert_matches;
+
 use redlock::{Cause, LockError};
 use testkit::{PATIENCE, RedisServer, Sentinel};
 
@@ -26,10 +28,7 @@ async fn the_documented_acl_rules_allow_locking_extending_waiting_and_releasing(
     let held = redlock.inspect("a").await.to_string();
     assert!(held.contains("held by"), "{held}");
     let refused = redlock.try_lock("a").await;
-    assert!(
-        matches!(refused, Err(LockError::Contended { .. })),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(LockError::Contended { .. }));
     let other = unguarded()
         .nodes([&url])
         .ttl(LONG_TTL)
@@ -125,10 +124,7 @@ async fn a_key_of_the_wrong_type_fails_only_the_node_that_has_it() {
         .expect("two of three have it free");
     let inspection = redlock.inspect("order:42").await;
     let first = &inspection.nodes[0];
-    assert!(
-        matches!(&first.state, redlock::NodeState::Error(f) if f.cause == Cause::WrongType),
-        "{first}"
-    );
+    assert_matches!(&first.state, redlock::NodeState::Error(f) if f.cause == Cause::WrongType, "{first}");
     guard.extend(10 * SECOND).await.unwrap();
     guard.release().await.unwrap();
     command(&servers[1], &["HSET", "order:42", "redisson", "1"]).await;

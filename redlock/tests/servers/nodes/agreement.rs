@@ -23,7 +23,7 @@ async fn the_simulated_node_keeps_the_same_lists_of_waiters_as_a_redis_server() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_simulated_node_matches_redis_on_an_exhausted_fencing_counter() {
     let server = RedisServer::start().await.unwrap();
-    let (ttl, c) = (Duration::from_secs(60), 0b100);
+    let (ttl, c) = (Duration::from_mins(1), 0b100);
     let acquire = |keys, proposal| Operation {
         verb: Verb::Acquire {
             ttl,
@@ -66,7 +66,7 @@ async fn the_simulated_node_matches_redis_on_an_exhausted_fencing_counter() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_simulated_node_matches_redis_on_a_fencing_counter_that_was_never_raised() {
     let server = RedisServer::start().await.unwrap();
-    let (ttl, a) = (Duration::from_secs(60), 0b001);
+    let (ttl, a) = (Duration::from_mins(1), 0b001);
     let operations = [
         Verb::Heal { ttl, token: 0 },
         Verb::Raise { token: 0 },
@@ -103,7 +103,7 @@ async fn the_simulated_node_matches_redis_on_a_fencing_counter_that_was_never_ra
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_simulated_node_matches_redis_on_the_token_floor_after_a_high_counter() {
     let server = RedisServer::start().await.unwrap();
-    let ttl = Duration::from_secs(60);
+    let ttl = Duration::from_mins(1);
     let acquire = Verb::Acquire {
         ttl,
         proposal: 0,
@@ -114,7 +114,7 @@ async fn the_simulated_node_matches_redis_on_the_token_floor_after_a_high_counte
         Verb::Heal { ttl, token },
         Verb::Wait(ttl),
         acquire.clone(),
-        Verb::Wait(Duration::from_secs(86_400)),
+        Verb::Wait(Duration::from_hours(24)),
         acquire,
     ];
     let operations = operations.map(|verb| Operation {

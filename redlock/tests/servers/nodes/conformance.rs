@@ -1,7 +1,8 @@
 //! Every kind of node passes the same tests.
 
-use redlock::internals::conformance;
-use redlock::internals::{Peers, Request, Responder};
+use std::assert_matches;
+
+use redlock::internals::{Peers, Request, Responder, conformance};
 use redlock::{Cause, LockError, Node, RedisNode, Redlock};
 use testkit::{RedisServer, Reply};
 
@@ -62,10 +63,7 @@ async fn a_wrapper_around_a_node_keeps_the_restart_guard() {
     let LockError::Unavailable { nodes, .. } = &error else {
         panic!("{error:?}")
     };
-    assert!(
-        matches!(nodes[0].cause, Cause::Quarantined { .. }),
-        "{error}"
-    );
+    assert_matches!(nodes[0].cause, Cause::Quarantined { .. }, "{error}");
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! Two URLs that lead to one server, where connecting does not show that in time.
 
+use std::assert_matches;
+
 use redlock::{Cause, ExtendError, LockError};
 use testkit::{Mode, Proxy, RedisCluster, RedisServer};
 
@@ -34,10 +36,7 @@ async fn a_lease_survives_a_late_duplicate_url_and_no_server_votes_twice() {
 
     servers[1].kill().await.unwrap();
     let alone = guard.extend(60 * SECOND).await;
-    assert!(
-        matches!(alone, Err(ExtendError::Unavailable { .. })),
-        "{alone:?}"
-    );
+    assert_matches!(alone, Err(ExtendError::Unavailable { .. }));
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! A node that has lost keys does not vote, and one that has lost none is not held up.
 
+use std::assert_matches;
+
 use futures_util::future::join_all;
 use redlock::{Builder, Cause, LockError, Redlock, RestartGuard};
 use testkit::{PATIENCE, RedisBuilder, RedisServer, Reply, eventually};
@@ -297,10 +299,7 @@ async fn renewals_and_releases_survive_a_call_with_a_stale_marker() {
     let (attempts, renewal, release) =
         tokio::join!(attempts, kept.extend(12 * LONG_TTL), released.release());
     for attempt in attempts {
-        assert!(
-            matches!(attempt, Err(LockError::Unavailable { .. })),
-            "{attempt:?}"
-        );
+        assert_matches!(attempt, Err(LockError::Unavailable { .. }));
     }
     renewal.unwrap();
     release.unwrap();

@@ -1,6 +1,8 @@
 //! Services that differ from a plain Redis server: clusters of one shard, and services that leave
 //! out fields or commands.
 
+use std::assert_matches;
+
 use futures_util::future::try_join_all;
 use redlock::{LockError, Redlock, RestartGuard};
 use testkit::{PATIENCE, RedisCluster, RedisServer};
@@ -50,7 +52,7 @@ async fn a_cluster_of_one_shard_works_as_a_plain_server() {
     assert!(redlock.preflight().await.has_quorum());
 
     let error = redlock.lock(["a", "b"]).await.unwrap_err();
-    assert!(matches!(error, LockError::Unavailable { .. }), "{error:?}");
+    assert_matches!(error, LockError::Unavailable { .. });
     assert!(
         error.to_string().contains("need a common hash tag"),
         "{error}"

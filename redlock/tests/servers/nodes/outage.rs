@@ -1,5 +1,7 @@
 //! Nodes that hang, die or come back, and the errors about them.
 
+use std::assert_matches;
+
 use redlock::{Cause, LockError};
 use testkit::{RedisServer, Restart};
 
@@ -16,10 +18,7 @@ async fn try_lock_fails_as_unavailable_without_hanging_when_two_of_four_nodes_ar
     let error = tokio::time::timeout(8 * SECOND, redlock.try_lock("order:42"))
         .await
         .unwrap();
-    assert!(
-        matches!(error, Err(LockError::Unavailable { .. })),
-        "{error:?}"
-    );
+    assert_matches!(error, Err(LockError::Unavailable { .. }));
 }
 
 #[tokio::test]
@@ -33,7 +32,7 @@ async fn a_waiting_lock_request_succeeds_when_the_nodes_return_after_an_outage()
     let LockError::TimedOut { last, .. } = error else {
         panic!("{error:?}")
     };
-    assert!(matches!(*last, LockError::Unavailable { .. }), "{last:?}");
+    assert_matches!(*last, LockError::Unavailable { .. }, "{last:?}");
     let waiting = tokio::spawn(redlock.lock("order:42").wait(20 * SECOND).into_future());
     for server in &servers {
         server.restart(Restart::Empty).await.unwrap();

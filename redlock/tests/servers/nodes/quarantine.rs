@@ -1,5 +1,6 @@
 //! Nodes that may have forgotten a lease do not vote, and errors say for how long.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use redlock::{Cause, LockError, Redlock, RestartGuard, TtlProblem};
@@ -159,7 +160,7 @@ async fn one_server_under_two_urls_fails_locks_with_an_error_naming_both() {
     redlock.preflight().await;
     for _ in 0..3 {
         let error = redlock.try_lock("job").await.unwrap_err();
-        assert!(matches!(error, LockError::Unavailable { .. }), "{error:?}");
+        assert_matches!(error, LockError::Unavailable { .. });
         let message = error.to_string();
         assert!(
             message.contains(&url) && message.contains(&alias),

@@ -4,6 +4,8 @@ mod majority;
 mod real_failovers;
 mod without_majority;
 
+use std::assert_matches;
+
 use redlock::LockError;
 use testkit::{Mode, Port, Proxy, RedisServer, Sentinel};
 
@@ -79,10 +81,7 @@ async fn a_sentinel_error_is_permanent_only_if_no_recovering_server_could_fix_it
         let builder = unguarded().nodes([format!("redis+sentinel://{place}")]);
         let error = builder.build().unwrap().try_lock("job").await.unwrap_err();
         assert!(error.to_string().contains(words), "{error}");
-        assert!(
-            matches!(error, LockError::Unavailable { is_lasting, .. } if is_lasting == expected),
-            "{error:?}"
-        );
+        assert_matches!(error, LockError::Unavailable { is_lasting, .. } if is_lasting == expected);
     }
 }
 
@@ -106,15 +105,12 @@ async fn a_hung_sentinel_does_not_hide_a_wrong_password_or_service() {
         let builder = unguarded().nodes([url]).wait(60 * SECOND);
         let error = builder.build().unwrap().lock("job").await.unwrap_err();
         assert!(error.to_string().contains(words), "{error}");
-        assert!(
-            matches!(
-                error,
-                LockError::Unavailable {
-                    is_lasting: true,
-                    ..
-                }
-            ),
-            "{error:?}"
+        assert_matches!(
+            error,
+            LockError::Unavailable {
+                is_lasting: true,
+                ..
+            }
         );
     }
 }

@@ -1,5 +1,7 @@
 //! Sentinel and Cluster through the factories and through plain URLs.
 
+use std::assert_matches;
+
 use redis::cluster::ClusterClientBuilder;
 use redis::sentinel::{SentinelClient, SentinelServerType};
 use redlock::{Cause, LockError, RedisNode, Redlock};
@@ -10,10 +12,10 @@ use crate::support::{LONG_TTL, SECOND, assert_quarantined_after_restart, builder
 /// Locks, contends, extends and releases.
 async fn smoke(redlock: &Redlock, resource: &str) {
     let guard = redlock.lock(resource).await.unwrap();
-    assert!(matches!(
+    assert_matches!(
         redlock.try_lock(resource).await,
         Err(LockError::Contended { .. })
-    ));
+    );
     guard.extend(10 * SECOND).await.unwrap();
     let token = guard.fence();
     guard.release().await.unwrap();

@@ -1,5 +1,6 @@
 //! No node keeps a key of a lock that was released, abandoned or dropped.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use rand::RngExt;
@@ -123,7 +124,7 @@ async fn a_grant_that_comes_after_the_timeout_is_released() {
         server.pause().await.unwrap();
     }
     let error = redlock.try_lock("order:42").await.unwrap_err();
-    assert!(matches!(error, LockError::Unavailable { .. }), "{error:?}");
+    assert_matches!(error, LockError::Unavailable { .. });
     for server in &servers {
         server.resume().await.unwrap();
     }

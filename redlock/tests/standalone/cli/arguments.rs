@@ -112,7 +112,7 @@ async fn an_invalid_cli_argument_is_reported_with_its_value_and_the_allowed_ones
         (
             &["run", "x", "--at-least", "8d", "--", "true"],
             NODES,
-            &["--at-least", "8days", "at most a week"],
+            &["--at-least", "8d", "at most a week"],
         ),
         (
             &["run", "x", "--signal", "some", "--", "true"],

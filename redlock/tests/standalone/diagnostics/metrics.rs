@@ -1,5 +1,7 @@
 //! The metrics, as a recorder sees them.
 
+use std::assert_matches;
+
 use redlock::{LockError, Redlock, RestartGuard, SimNode};
 use tokio::time::sleep;
 use tracing::Level;
@@ -18,10 +20,10 @@ async fn everything() {
         .build()
         .unwrap();
     let guard = redlock.lock("a").await.unwrap();
-    assert!(matches!(
+    assert_matches!(
         redlock.try_lock("a").await,
         Err(LockError::Contended { .. })
-    ));
+    );
     // The next holder sees waiting tasks behind it, and hands the lease over.
     let mut waiting = Vec::new();
     for _ in 0..2 {
@@ -150,10 +152,7 @@ fn work_that_finishes_under_a_valid_lease_returns_its_value_and_a_flush_is_only_
     });
     assert_eq!(seen["redlock_lost_total quorum"], 1);
     let lines = logs::about("flushed-account");
-    assert!(
-        matches!(&lines[..], [(Level::WARN, line)] if line.contains("lease lost")),
-        "{lines:?}"
-    );
+    assert_matches!(&lines[..], [(Level::WARN, line)] if line.contains("lease lost"), "{lines:?}");
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! A manager that only looks.
 
+use std::assert_matches;
+
 use redlock::{LockError, Redlock, SimNode};
 
 use crate::support::SECOND;
@@ -16,10 +18,7 @@ async fn an_observer_does_not_prolong_the_quarantine_of_others_and_takes_no_lock
     assert_eq!(observer.inspect("job").await.holder(), None);
     assert!(!observer.preflight().await.has_quorum());
     let refused = observer.try_lock("job").await;
-    assert!(
-        matches!(refused, Err(LockError::InvalidTtl { .. })),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(LockError::InvalidTtl { .. }));
 
     let other = Redlock::builder().node(node).build().unwrap();
     drop(other.lock("job").await.unwrap());

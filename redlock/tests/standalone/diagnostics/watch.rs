@@ -1,5 +1,6 @@
 //! `watch` and `list`, on a paused clock.
 
+use std::assert_matches;
 use std::cell::Cell;
 
 use futures_util::StreamExt as _;
@@ -50,10 +51,7 @@ async fn without_a_quorum_a_watch_reports_unknown_instead_of_free() {
     assert!(timeout(60 * SECOND, watch.changed()).await.is_err());
     cut_off(&links[..2]);
     let state = within_a_second(&mut watch).await;
-    assert!(
-        matches!(&state, LockState::Unknown { nodes, .. } if nodes.len() == 2),
-        "{state}"
-    );
+    assert_matches!(&state, LockState::Unknown { nodes, .. } if nodes.len() == 2, "{state}");
     assert!(timeout(60 * SECOND, watch.changed()).await.is_err());
 }
 

@@ -1,5 +1,6 @@
 //! Workers that get no names, and are told why.
 
+use std::assert_matches;
 use std::convert::Infallible;
 
 use redlock::{Distribution, Redlock, SimNode};
@@ -66,10 +67,7 @@ async fn a_worker_beyond_the_limit_is_told_so_once_and_joins_when_another_leaves
     crew.start();
     sleep(2 * SECOND).await;
     let lines = logs::about("names=\"crowded");
-    assert!(
-        matches!(&lines[..], [(Level::WARN, line)] if line.contains("at most 256 workers")),
-        "{lines:?}"
-    );
+    assert_matches!(&lines[..], [(Level::WARN, line)] if line.contains("at most 256 workers"), "{lines:?}");
 
     for member in members {
         crew.crash(member).await;

@@ -1,5 +1,6 @@
 //! A holder learns that its lock was taken away, whatever a minority of the nodes does.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use redlock::{ExtendError, LossReason, ReleaseError, RunError};
@@ -118,7 +119,7 @@ async fn a_rejection_by_one_node_is_no_lock_loss_and_costs_at_most_the_node_time
     let guard = redlock.lock("job").await.unwrap();
     take_away(&nodes, &[Health::Dead, Health::Healthy, Health::Hung]);
     let extended = timeout(millis(60), guard.extend(SECOND)).await.unwrap();
-    assert!(matches!(extended, Err(ExtendError::Unavailable { .. })));
+    assert_matches!(extended, Err(ExtendError::Unavailable { .. }));
     assert_eq!(timeout(millis(60), guard.release()).await, Ok(Ok(())));
 }
 
@@ -131,7 +132,7 @@ async fn an_extension_that_is_confirmed_after_the_deadline_is_a_loss_and_the_las
     nodes[0].answer_after(millis(20));
     for _ in 0..2 {
         let error = guard.extend(SECOND).await.unwrap_err();
-        assert!(matches!(error, ExtendError::Lost(LossReason::Deadline)));
+        assert_matches!(error, ExtendError::Lost(LossReason::Deadline));
     }
     assert_eq!(nodes[0].extensions(), 1);
 }

@@ -1,5 +1,7 @@
 //! Renewal and the end of a lease, with a paused clock.
 
+use std::assert_matches;
+
 use futures_util::FutureExt as _;
 use redlock::{LockError, LossReason, Redlock, RestartGuard, RunError, SimNetwork, SimNode};
 
@@ -46,10 +48,10 @@ async fn a_guard_is_renewed_for_as_long_as_it_lives() {
     for _ in 0..600 {
         tokio::time::sleep(SECOND).await;
         assert!(guard.validity() > 5 * SECOND, "{:?}", guard.validity());
-        assert!(matches!(
+        assert_matches!(
             redlock.try_lock("job").await,
             Err(LockError::Contended { .. })
-        ));
+        );
     }
     drop(guard);
     assert!(nodes.iter().all(SimNode::is_empty));
@@ -103,10 +105,7 @@ async fn a_lost_lease_cancels_the_work_of_run_and_a_release_resolves_lost() {
     let ran = work
         .run(async |_| tokio::time::sleep(60 * SECOND).await)
         .await;
-    assert!(
-        matches!(ran, Err(RunError::Lost(LossReason::Deadline))),
-        "{ran:?}"
-    );
+    assert_matches!(ran, Err(RunError::Lost(LossReason::Deadline)));
     assert!(nodes.iter().all(SimNode::is_empty));
 
     let guard = redlock.lock("job").await.unwrap();
@@ -127,10 +126,7 @@ async fn run_tells_work_that_finished_after_its_lease_from_work_that_was_cancell
             42
         })
         .await;
-    assert!(
-        matches!(ran, Err(RunError::FinishedLate(LossReason::Deadline))),
-        "{ran:?}"
-    );
+    assert_matches!(ran, Err(RunError::FinishedLate(LossReason::Deadline)));
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,13 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use redlock::internals::ask;
-use redlock::internals::{Peers, Request, Responder};
+use redlock::internals::{Peers, Request, Responder, ask};
 use redlock::{Builder, Node, Redlock, SimNode};
 use tokio::sync::watch;
 
 /// The delay of a node that hangs.
-pub(super) const NEVER: Duration = Duration::from_secs(3600);
+pub(super) const NEVER: Duration = Duration::from_hours(1);
 
 #[derive(Clone, Debug)]
 pub(super) struct Scripted {

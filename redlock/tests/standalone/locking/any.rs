@@ -1,5 +1,6 @@
 //! `lock_any` and `try_lock_any`, on a paused clock.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -215,7 +216,7 @@ async fn lock_any_reports_an_outage_as_unavailable_instead_of_contended() {
     let redlock = process(&nodes, 1);
     nodes[..2].iter().for_each(SimNode::stop);
     let error = redlock.try_lock_any(names(8)).await.unwrap_err();
-    assert!(matches!(error, LockError::Unavailable { .. }), "{error}");
+    assert_matches!(error, LockError::Unavailable { .. }, "{error}");
     sleep(SECOND).await;
     assert_eq!(nodes[2].counts().grants, 1, "no second name is tried");
     let error = redlock.lock_any(names(8)).await.unwrap_err();
@@ -265,10 +266,7 @@ async fn lock_any_rejects_invalid_names_before_contacting_a_node() {
     ] {
         for request in [redlock.lock_any(&names), redlock.try_lock_any(&names)] {
             let error = request.await.unwrap_err();
-            assert!(
-                matches!(error, LockError::InvalidResource { .. }),
-                "{error}"
-            );
+            assert_matches!(error, LockError::InvalidResource { .. }, "{error}");
             assert!(error.to_string().contains(expected), "{error}");
         }
     }

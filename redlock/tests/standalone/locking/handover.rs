@@ -1,5 +1,6 @@
 //! Leases that are handed from task to task without asking the nodes, with a paused clock.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -100,10 +101,7 @@ async fn a_nearly_expired_lease_that_cannot_be_extended_is_not_handed_over() {
     nodes[1..].iter().for_each(SimNode::stop);
     first.release().await.unwrap();
     let error = second.await.unwrap().unwrap_err();
-    assert!(
-        matches!(&error, LockError::TimedOut { last, .. } if matches!(**last, LockError::Unavailable { .. })),
-        "{error}"
-    );
+    assert_matches!(&error, LockError::TimedOut { last, .. } if matches!(**last, LockError::Unavailable { .. }), "{error}");
 }
 
 /// The clock is paused, so the lease is still young enough to be passed on.
@@ -171,7 +169,7 @@ async fn a_lost_guard_that_is_not_dropped_blocks_no_task() {
     assert!(next.fence() > forgotten.fence());
     drop(forgotten);
     let error = redlock.try_lock("order:42").await.unwrap_err();
-    assert!(matches!(error, LockError::Contended { is_own: true, .. }));
+    assert_matches!(error, LockError::Contended { is_own: true, .. });
     drop(next);
     assert!(nodes.iter().all(SimNode::is_empty));
 }

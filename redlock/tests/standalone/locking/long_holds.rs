@@ -10,8 +10,8 @@ use crate::support::recipes::scheduled_job::nightly;
 use crate::support::simulated::{LATENCY, cut_off, linked_process, process, three_nodes};
 use crate::support::{SECOND, millis};
 
-const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(3600);
+const MINUTE: Duration = Duration::from_mins(1);
+const HOUR: Duration = Duration::from_hours(1);
 /// Both rounds of the request are over after four latencies.
 const PHASES: std::ops::RangeInclusive<u32> = 0..=6;
 

@@ -1,5 +1,7 @@
 //! The readers of a process share one place in the list of a name, and that list has a limit.
 
+use std::assert_matches;
+
 use futures_util::FutureExt as _;
 use futures_util::future::try_join_all;
 use redlock::{Guard, LockError, LossReason, NodeState, Redlock, ReleaseError, SimNetwork};
@@ -114,14 +116,14 @@ async fn a_full_reader_list_blocks_a_new_process_but_not_a_listed_one() {
         error.to_string().contains("256 reading processes"),
         "{error}"
     );
-    assert!(matches!(
+    assert_matches!(
         error,
         LockError::Contended {
             too_many_readers: true,
             is_shared: true,
             ..
         }
-    ));
+    );
     let waiting = tokio::spawn(new.lock_shared("catalog"));
     sleep(LATER).await;
     assert!(!waiting.is_finished());

@@ -1,5 +1,6 @@
 //! The names, the owner, the floor and the `max_hold` of a request, and the errors of `run`.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -87,7 +88,7 @@ async fn an_invalid_owner_is_rejected_before_contacting_a_node() {
         (&"x".repeat(129), "129 bytes"),
     ] {
         let error = redlock.lock("import").owner(owner).await.unwrap_err();
-        assert!(matches!(error, LockError::InvalidOwner { .. }), "{error}");
+        assert_matches!(error, LockError::InvalidOwner { .. }, "{error}");
         let message = error.to_string();
         assert!(
             message.contains(shown) && message.contains("128 printable"),
@@ -152,8 +153,9 @@ async fn the_max_hold_of_the_builder_is_the_default_of_every_request() {
     sleep(3 * SECOND).await;
     for guard in limited {
         let error = RunError::from(guard.unwrap().release().await.unwrap_err());
-        assert!(
-            matches!(error, RunError::FinishedLate(LossReason::MaxHold)),
+        assert_matches!(
+            error,
+            RunError::FinishedLate(LossReason::MaxHold),
             "{error}"
         );
     }

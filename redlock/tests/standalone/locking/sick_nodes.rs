@@ -10,7 +10,7 @@ use crate::support::{SECOND, millis};
 
 /// Round trips to a sick node.
 const DISTANT: Duration = millis(400);
-const FROZEN: Duration = Duration::from_secs(600);
+const FROZEN: Duration = Duration::from_mins(10);
 /// Enough for a few attempts on the quick nodes, but less than the shortest node timeout.
 const QUICKLY: Duration = millis(40);
 

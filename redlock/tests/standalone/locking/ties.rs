@@ -14,7 +14,7 @@ use crate::support::simulated::{process, three_nodes};
 use crate::support::{SECOND, millis};
 
 const ROUND_TRIP: Duration = millis(80);
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// Returns a connected manager next to node number `near`, and a `round_trip` from the others.
 async fn next_to(nodes: &[SimNode], near: usize, round_trip: Duration) -> Redlock {

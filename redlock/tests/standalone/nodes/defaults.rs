@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::{SECOND, millis, warm_up};
 
-const NEVER: Duration = Duration::from_secs(3600);
+const NEVER: Duration = Duration::from_hours(1);
 
 fn network(round_trip: Duration) -> SimNetwork {
     SimNetwork::new().latency(round_trip / 2..=round_trip / 2)

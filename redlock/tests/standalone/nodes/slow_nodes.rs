@@ -1,6 +1,7 @@
 //! Locks, errors and `preflight` with slow nodes. The nodes are simulated, so that delays are
 //! exact.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use redlock::{Cause, Redlock, RestartGuard, SimLink, SimNetwork, SimNode};
@@ -63,11 +64,9 @@ async fn preflight_warns_that_a_restarted_node_is_too_slow() {
     node.stop();
     node.start(false);
     let preflight = at_distance(&node, millis(100)).0.preflight().await;
-    assert!(
-        matches!(
-            preflight.nodes[0].ineligible,
-            Some(Cause::Quarantined { .. })
-        ),
+    assert_matches!(
+        preflight.nodes[0].ineligible,
+        Some(Cause::Quarantined { .. }),
         "{preflight}"
     );
     assert!(

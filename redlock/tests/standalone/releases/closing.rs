@@ -1,5 +1,7 @@
 //! `close`, and the drop of a manager, wait for the releases that nodes still need.
 
+use std::assert_matches;
+
 use redlock::internals::{NodeStatus, Peers, Request, Responder};
 use redlock::{Node, Redlock, RestartGuard, SimNetwork, SimNode};
 use tracing::Level;
@@ -53,7 +55,7 @@ async fn close_keeps_live_guards_valid_and_logs_a_warning_with_their_count() {
     assert!(redlock.close(SECOND).await);
     assert_eq!(count_lost(&guards), 0);
     let lines = logs::about("guards=38 ");
-    assert!(matches!(lines[..], [(Level::WARN, _)]), "{lines:?}");
+    assert_matches!(lines[..], [(Level::WARN, _)], "{lines:?}");
 
     drop(guards);
     assert!(redlock.close(SECOND).await);

@@ -9,8 +9,8 @@ pub(crate) async fn nightly(redlock: &Redlock, job: impl AsyncFnOnce()) -> Resul
     let request = redlock
         .lock("report")
         .wait(Duration::from_secs(30))
-        .hold_at_least(Duration::from_secs(600))
-        .max_hold(Duration::from_secs(6 * 3600));
+        .hold_at_least(Duration::from_mins(10))
+        .max_hold(Duration::from_hours(6));
     match request.run(async |_lease| job().await).await {
         Err(error) if error.is_contended() => Ok(()), // another instance has the job
         result => result,

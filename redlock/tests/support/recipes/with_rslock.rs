@@ -8,7 +8,7 @@ pub(crate) async fn import(
     write: impl AsyncFn(u32),
 ) -> Result<(), Box<dyn Error>> {
     let manager = rslock::LockManager::new(urls);
-    let ttl = Duration::from_secs(60);
+    let ttl = Duration::from_mins(1);
     let mut lock = manager.acquire_no_guard("import", ttl).await?;
     for page in 0..3 {
         // Each page must take less than the ttl. This is the only place that notices a lost lock.

@@ -3,6 +3,7 @@
 //! Needs a Python interpreter in `TESTKIT_PYTHON` with pottery and redlock-py.
 //! `cargo xtask test --long` installs it.
 
+use std::assert_matches;
 use std::process::Command;
 
 use redlock::{Builder, LockError, Redlock};
@@ -67,10 +68,7 @@ async fn exclude_each_other(script: &str, family: impl Fn(Builder) -> Builder) {
 
     assert!(theirs.ask("acquire").await, "a free lock is theirs");
     let refused = ours.try_lock("order:42").await;
-    assert!(
-        matches!(refused, Err(LockError::Contended { .. })),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(LockError::Contended { .. }));
     assert!(theirs.ask("release").await);
 
     let guard = ours

@@ -1,5 +1,7 @@
 //! How long a client waits for a lock that another client holds.
 
+use std::assert_matches;
+
 use redlock::LockError;
 use testkit::RedisServer;
 
@@ -21,7 +23,7 @@ async fn a_request_for_a_held_lock_fails_as_contended_with_the_remaining_ttl() {
     }
     match other.lock("order:42").wait(millis(120)).await {
         Err(LockError::TimedOut { last, waited, .. }) => {
-            assert!(matches!(*last, LockError::Contended { .. }), "{last:?}");
+            assert_matches!(*last, LockError::Contended { .. }, "{last:?}");
             assert!(waited >= millis(120) && waited < 5 * SECOND, "{waited:?}");
         }
         other => panic!("{other:?}"),

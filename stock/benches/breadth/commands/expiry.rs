@@ -1,14 +1,15 @@
 //! The rows of carts that have all expired when an instance starts.
 
 use std::fs;
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
+use jiff::Timestamp;
 
 use crate::meter;
 use crate::shop::{Shop, scattered_variant, variants};
 
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -75,9 +76,8 @@ fn place_expired_carts(shop: &Shop<'_>, carts: &[Cart]) -> String {
     let mut script = "BEGIN;".to_owned();
     for (number, cart) in (0..).zip(carts) {
         let order = format!("{:016x}", rand::random::<u64>());
-        let time =
-            humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(1 << 40 | number));
-        let time = time.to_string().replace('T', " ").replace('Z', "");
+        let time = Timestamp::from_millisecond(1 << 40 | number).expect("a time in 2004");
+        let time = time.strftime("%F %T%.3f");
         let hold =
             |variant| format!("('{order}', {variant}, {variant}, 0, 1, 0, 1, 'open', '{time}')");
         script += &format!(

@@ -23,7 +23,7 @@ const BOT_COUNT: u32 = 10;
 const BOT_ORDER_ONE_IN: u32 = 20;
 
 /// How long a customer has to pay for an order.
-const TIME_TO_PAY: Duration = Duration::from_secs(900);
+const TIME_TO_PAY: Duration = Duration::from_mins(15);
 
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use parking_lot::Mutex;
 use rand::seq::IteratorRandom as _;
+use redlock::internals::Mutex;
 use serde::Serialize;
 
 use super::seller::Seller;

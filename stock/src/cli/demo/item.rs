@@ -1,9 +1,10 @@
 //! The items that the demo sells.
 
+use std::sync::MutexGuard;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Mutex, MutexGuard};
+use redlock::internals::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::tally::Tally;

@@ -11,7 +11,7 @@ use crate::engine::{Job, JobResult};
 use crate::metrics::RepositoryMetrics;
 use crate::store;
 
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = Duration::from_mins(1);
 
 /// Returns a loop that does not run, and the folder of its database.
 async fn commit_loop() -> (CommitLoop, TempDir) {

@@ -124,7 +124,7 @@ pub(crate) fn is_digits(text: &str) -> bool {
 /// Extracts the text from a formula like `="007"`, which programs write to stop a spreadsheet from
 /// treating it as a number.
 pub(super) fn formula_text(cell: &str) -> Option<&str> {
-    cell.strip_prefix("=\"")?.strip_suffix('"')
+    cell.strip_circumfix("=\"", '"')
 }
 
 /// Whether this text could appear in a quantity column, even if it is not a valid quantity.
@@ -166,7 +166,7 @@ impl<'a> SignedText<'a> {
         let text = strip_spreadsheet_text_escape(cell);
         let negative = text.strip_prefix(['-', '−', '–']);
         let negative = negative.or_else(|| text.strip_suffix('-'));
-        let negative = negative.or_else(|| text.strip_prefix('(')?.strip_suffix(')'));
+        let negative = negative.or_else(|| text.strip_circumfix('(', ')'));
         Self {
             magnitude: negative.or(text.strip_prefix('+')).unwrap_or(text),
             is_negative: negative.is_some(),

@@ -8,8 +8,8 @@
 use std::net::IpAddr;
 
 use futures_util::future::try_join_all;
-use parking_lot::Mutex;
 use redis::{ConnectionAddr, ConnectionInfo, ErrorKind};
+use redlock::internals::Mutex;
 
 use super::Resident;
 use super::redis::{ResidentRedis, unavailable_error};

@@ -9,9 +9,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::RwLock;
 use quick_cache::sync::Cache;
-use tokio::sync::Mutex;
+use redlock::internals::Mutex;
 
 use super::Resident;
 use crate::domain::operation::{MAX_INTEGER, StockKey};
@@ -20,6 +19,7 @@ use crate::domain::unit_of_work::Rejection;
 use crate::failpoint::planted;
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
+use crate::rw_lock::RwLock;
 use crate::store::conflict::ConflictCause;
 use crate::store::{StoreError, Transaction};
 
@@ -39,9 +39,9 @@ pub(super) struct ResidenceCache {
     /// For each record, the epoch on which the database and Redis last agreed.
     epochs: RwLock<HashMap<StockKey, u64>>,
     /// A mutex for each record, so that concurrent callers share one load.
-    loads: Cache<StockKey, Arc<Mutex<()>>>,
+    loads: Cache<StockKey, Arc<tokio::sync::Mutex<()>>>,
     /// When each record was last reread from the database because it had too few units.
-    refreshed: parking_lot::Mutex<quick_cache::unsync::Cache<StockKey, Instant>>,
+    refreshed: Mutex<quick_cache::unsync::Cache<StockKey, Instant>>,
 }
 
 impl ResidenceCache {
@@ -49,7 +49,7 @@ impl ResidenceCache {
         Self {
             epochs: RwLock::default(),
             loads: Cache::new(MAX_REMEMBERED_RECORDS),
-            refreshed: quick_cache::unsync::Cache::new(MAX_REMEMBERED_RECORDS).into(),
+            refreshed: Mutex::new(quick_cache::unsync::Cache::new(MAX_REMEMBERED_RECORDS)),
         }
     }
 

@@ -23,7 +23,7 @@ use crate::service::problem::Problem;
 use crate::store::feed::ChangeCursor;
 
 /// The longest that a long poll may wait for changes.
-const MAX_LONG_POLL_WAIT: Duration = Duration::from_secs(60);
+const MAX_LONG_POLL_WAIT: Duration = Duration::from_mins(1);
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new().routes(routes!(read_changes))

@@ -12,6 +12,7 @@ use crate::domain::sku::{Sku, WithSku};
 use crate::inventory::{ChangePage, EarlierAnswer};
 use crate::service::record::{Levels, Record};
 use crate::store::Page;
+use crate::timestamp::timestamp;
 
 /// The records after a request.
 #[derive(Debug, Serialize, ToSchema)]
@@ -232,7 +233,7 @@ impl<T, U: From<T>> From<Page<T>> for List<U> {
 
 /// Formats a time as RFC 3339, in UTC and with microseconds.
 pub(super) fn format_timestamp(time: SystemTime) -> String {
-    humantime::format_rfc3339_micros(time).to_string()
+    format!("{:.6}", timestamp(time))
 }
 
 #[cfg(test)]

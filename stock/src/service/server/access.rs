@@ -148,10 +148,7 @@ fn is_allowed_host(policy: &AccessPolicy, authority: &str) -> bool {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => authority,
     };
-    let address = name
-        .strip_prefix('[')
-        .and_then(|name| name.strip_suffix(']'))
-        .unwrap_or(name);
+    let address = name.strip_circumfix('[', ']').unwrap_or(name);
     // Accept any IP address as the host, because DNS rebinding works only with a name.
     let is_address = address.parse::<std::net::IpAddr>().is_ok();
     let is_any_allowed = !policy.tokens.is_empty() && policy.hosts.is_empty();

@@ -4,16 +4,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 /// How long a successful commit counts as evidence that commits are finishing.
-const HEALTHY_STATUS_TTL: Duration = Duration::from_secs(60);
+const HEALTHY_STATUS_TTL: Duration = Duration::from_mins(1);
 
 /// How long a failed write counts as evidence that the disk is full. This is longer than the
 /// alert's delay, so that a single failed order raises the alert.
-const DISK_FULL_STATUS_TTL: Duration = Duration::from_secs(120);
+const DISK_FULL_STATUS_TTL: Duration = Duration::from_mins(2);
 
 /// Tracks the commits of one store. Clones share the same state.
 #[derive(Debug, Clone, Default)]

@@ -3,6 +3,8 @@
 //! The server accepts several such statements in one round trip. Numbers are written as digits and
 //! strings as hex, so no input can be interpreted as SQL.
 
+use std::fmt::NumBuffer;
+
 use super::statement::{Statement, Value};
 
 /// Returns the statement's SQL with each `?` replaced by its value.
@@ -22,7 +24,7 @@ pub(super) fn inline_values(statement: &Statement<'_>) -> String {
 fn push_literal(text: &mut String, value: &Value<'_>) {
     const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
     match value {
-        Value::Number(Some(number)) => text.push_str(itoa::Buffer::new().format(*number)),
+        Value::Number(Some(number)) => text.push_str(number.format_into(&mut NumBuffer::new())),
         Value::Text(Some(value)) => {
             // Mark the hex literal as UTF-8 text, because MySQL does not parse JSON from a binary
             // string.

@@ -262,7 +262,7 @@ fn parse_sqlite_url(rest: &str) -> Result<SqliteUrl, String> {
         Some(other) => return Err(format!("it has the control character {other:?}")),
         None => {}
     }
-    let rest = rest.strip_prefix("//").unwrap_or(rest);
+    let rest = rest.trim_prefix("//");
     let rest = without_drive_prefix(rest);
     let (path, parameters) = rest.split_once('?').unwrap_or((rest, ""));
     // SQLite reads `file:…` as a URL. Make it a plain path, so that every command finds the file.

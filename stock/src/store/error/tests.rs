@@ -1,5 +1,7 @@
 //! The classification of database errors.
 
+use std::assert_matches;
+
 use super::*;
 
 fn sorted(sort: ErrorConstructor) -> StoreError {
@@ -195,10 +197,10 @@ fn permanent_and_duplicate_key_mysql_errors_map_to_their_error_codes() {
         assert_eq!(mysql(number, message), code, "{number} {message}");
     }
     let duplicate = "Duplicate entry 'a-0' for key 'product_stock_logs.product_stock_logs_request'";
-    assert!(matches!(
+    assert_matches!(
         sorted(classify_mysql(1062, duplicate)),
         StoreError::DuplicateRequest(_)
-    ));
+    );
 }
 
 #[test]
@@ -220,8 +222,8 @@ fn sqlite_errors_map_to_their_store_error_codes() {
     }
     let duplicate =
         "UNIQUE constraint failed: product_stock_logs.request_id, product_stock_logs.position";
-    assert!(matches!(
+    assert_matches!(
         sorted(classify_sqlite(2067, duplicate)),
         StoreError::DuplicateRequest(_)
-    ));
+    );
 }

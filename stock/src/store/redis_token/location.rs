@@ -38,7 +38,7 @@ fn quoted(text: &str) -> String {
 fn time(since_epoch: Duration) -> String {
     if cfg!(windows) {
         // Windows counts intervals of 100 ns since the year 1601.
-        let intervals = (since_epoch + Duration::from_secs(11_644_473_600)).as_nanos() / 100;
+        let intervals = (since_epoch + Duration::from_hours(134774 * 24)).as_nanos() / 100;
         return format!("SystemTime {{ intervals: {intervals} }}");
     }
     let (seconds, nanoseconds) = (since_epoch.as_secs(), since_epoch.subsec_nanos());

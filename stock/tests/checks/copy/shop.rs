@@ -27,7 +27,7 @@ pub(super) const SKUS: [&str; 8] = [
 ];
 
 /// The time limit for a copy.
-pub(super) const LONG: Duration = Duration::from_secs(120);
+pub(super) const LONG: Duration = Duration::from_mins(2);
 
 /// A folder with `stock.db`.
 pub(super) struct Shop(pub(super) TempDir);

@@ -1,6 +1,7 @@
 //! `replace` and `cancel`: simultaneous requests, the size of the log, and the calls of the
 //! library.
 
+use std::assert_matches;
 use std::time::{Duration, SystemTime};
 
 use futures_util::future::join_all;
@@ -66,10 +67,7 @@ async fn concurrent_cart_replacements_with_different_articles_leave_exactly_one_
             };
             join_all((1..=4).map(send)).await;
             let held = locked(&clients[0], &order).await;
-            assert!(
-                matches!(held[..], [(variant, units)] if variant == units),
-                "{state}: {held:?}"
-            );
+            assert_matches!(held[..], [(variant, units)] if variant == units, "{state}: {held:?}");
         }
     }
 }
@@ -80,7 +78,7 @@ async fn the_library_replaces_carts_cancels_orders_and_reports_expired_lines(bac
     let records = ["A", "B"].map(|sku| NewRecord::new(sku, 2).product(7));
     let a = inventory.create_all(records).await.unwrap()[0].record.key;
     let order = inventory.order("1");
-    let hour = Duration::from_secs(3_600);
+    let hour = Duration::from_hours(1);
     order.lock([("A", 2)]).expires_in(hour).await.unwrap();
     expire_all(backend).await;
     let expired = order.lock([("B", 1)]).await.unwrap().expired;
@@ -137,7 +135,7 @@ async fn a_cart_that_grows_to_a_hundred_lines_writes_at_most_two_hundred_entries
     let skus = Vec::from_iter((0..100).map(|number| format!("SKU-{number}")));
     let records = skus.iter().map(|sku| NewRecord::new(sku.as_str(), 5));
     inventory.create_all(records).await.unwrap();
-    let (order, hour) = (inventory.order("1"), Duration::from_secs(3_600));
+    let (order, hour) = (inventory.order("1"), Duration::from_hours(1));
     let began = SystemTime::now();
     for count in 1..=skus.len() {
         let lines = skus[..count].iter().map(|sku| (sku.as_str(), 2));

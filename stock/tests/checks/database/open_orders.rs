@@ -122,8 +122,8 @@ async fn all_pages(
 
 fn cells(order: &OpenOrder) -> Cells {
     let time = |time: SystemTime| {
-        let text = humantime::format_rfc3339_millis(time).to_string();
-        text.replace('T', " ").replace('Z', "")
+        let time = jiff::Timestamp::try_from(time).unwrap();
+        time.strftime("%F %T%.3f").to_string()
     };
     vec![
         Some(order.order_id.to_string()),

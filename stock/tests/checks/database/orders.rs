@@ -18,7 +18,7 @@ use crate::support::program::Service;
 use crate::support::records::{fresh_order, make_many};
 use crate::support::service::Client;
 
-const HOUR: Duration = Duration::from_secs(3_600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// One instance that shares its transactions, and one that does not.
 pub(super) async fn two_instances(backend: &Backend) -> [Service; 2] {

@@ -16,7 +16,7 @@ use crate::support::backends::Backend;
 use crate::support::orders::{Step, line_in};
 use crate::support::records::{fresh_order, make_in_warehouses, quantity};
 
-const HOUR: Duration = Duration::from_secs(3_600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// The name of the lock for which the trigger waits.
 const GATE: &str = "CONCAT(DATABASE(), ':gate')";

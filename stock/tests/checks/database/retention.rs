@@ -54,7 +54,7 @@ async fn pruning_removes_closed_holds_and_keeps_open_ones(backend: &Backend) {
             .unwrap()
     };
     assert_eq!(
-        prune(newest - Duration::from_secs(3_600)).await,
+        prune(newest - Duration::from_hours(1)).await,
         0,
         "an hour ago none was closed"
     );

@@ -1,5 +1,6 @@
 //! Tables of other versions, and the lock nodes that instances agree on.
 
+use std::assert_matches;
 use std::path::Path;
 
 use macro_rules_attribute::apply;
@@ -39,7 +40,7 @@ async fn older_instances_work_on_a_newer_schema(backend: &Backend) {
         backend.store.migrate().await,
     ] {
         let error = refused.unwrap_err();
-        assert!(matches!(error, StoreError::NewerSchema { .. }), "{error:?}");
+        assert_matches!(error, StoreError::NewerSchema { .. });
         assert!(
             error.to_string().contains("9999 breaking colours"),
             "{error}"
@@ -59,15 +60,12 @@ async fn an_older_newer_or_incomplete_schema_is_reported_as_a_schema_error(backe
         .run_sql("DELETE FROM stock_migrations WHERE version = 4")
         .await;
     let error = backend.store.check_schema().await.unwrap_err();
-    assert!(
-        matches!(error, StoreError::OlderSchema { missing: 4 }),
-        "{error:?}"
-    );
+    assert_matches!(error, StoreError::OlderSchema { missing: 4 });
     let newer = "INSERT INTO stock_migrations (version, description, success, checksum, execution_time) \
                      VALUES (9999, 'breaking later', TRUE, '', 0)";
     backend.run_sql(newer).await;
     let error = backend.store.check_schema().await.unwrap_err();
-    assert!(matches!(error, StoreError::NewerSchema { .. }), "{error:?}");
+    assert_matches!(error, StoreError::NewerSchema { .. });
 
     for missing in [
         "ALTER TABLE product_stock_logs RENAME COLUMN position TO place",

@@ -1,5 +1,7 @@
 //! Transactions write all or nothing, and never on the basis of an old read.
 
+use std::assert_matches;
+
 use macro_rules_attribute::apply;
 use stock::internals::domain::{RowWrite, StockRow, UnitOfWork};
 use stock::internals::repository::Engine;
@@ -24,7 +26,7 @@ async fn a_row_write_with_a_stale_version_or_fencing_token_is_a_conflict(backend
     let stale = locked(&old, 5, None);
     let mut transaction = backend.store.begin().await.unwrap();
     let error = transaction.write(&[stale]).await.unwrap_err();
-    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    assert_matches!(error, StoreError::Conflict(_));
     let cause = std::error::Error::source(&error).expect("a conflict names its cause");
     assert!(cause.to_string().contains("has changed a row"), "{cause}");
     transaction.rollback().await;
@@ -35,7 +37,7 @@ async fn a_row_write_with_a_stale_version_or_fencing_token_is_a_conflict(backend
     let mut other = locked(&fenced.row, 1, Some(8));
     other.fence = 6;
     let error = transaction.write(&[other]).await.unwrap_err();
-    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    assert_matches!(error, StoreError::Conflict(_));
     transaction.rollback().await;
 }
 
@@ -82,7 +84,7 @@ async fn a_combined_write_stores_odd_ids_verbatim_and_fails_whole_on_a_conflict(
     }
     let mut late = backend.store.begin().await.unwrap();
     let error = late.save(&changeset()).await.unwrap_err();
-    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    assert_matches!(error, StoreError::Conflict(_));
     late.rollback().await;
     assert_eq!(
         reconciled_audit(backend.store.as_ref(), key)

@@ -120,14 +120,18 @@ async fn reads_by_sku_need_no_query_after_the_first_read_or_a_cache_warm_up() {
     assert_eq!(levels(&client, &page).await, first);
     assert_eq!(site.queries().await, before);
 
-    // The command cannot load SKUs, because only instances cache them.
-    site.run(&["cache", "clear"], &[]).await;
-    site.run(&["cache", "warm"], &[("STOCK_CACHE_WARM", &skus.join(","))])
-        .await;
-    let (_cold, client) = site.serve(&[]).await;
-    let before = site.queries().await;
-    assert_eq!(levels(&client, &page).await, first);
-    assert_eq!(site.queries().await, before + 1);
+    // The command cannot load SKUs, because only instances cache them. This may take several
+    // tries, because an instance reads the database if Redis is slow to respond.
+    eventually(async || {
+        site.run(&["cache", "clear"], &[]).await;
+        site.run(&["cache", "warm"], &[("STOCK_CACHE_WARM", &skus.join(","))])
+            .await;
+        let (_cold, client) = site.serve(&[]).await;
+        let before = site.queries().await;
+        assert_eq!(levels(&client, &page).await, first);
+        site.queries().await == before + 1
+    })
+    .await;
 }
 
 /// A cached record lasts five minutes, so only a message can bring a change within `PATIENCE`.

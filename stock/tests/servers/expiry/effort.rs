@@ -60,7 +60,7 @@ async fn hold_expiry_blocked_by_locked_rows_leaves_connections_free_for_orders()
     expired_holds(&backend, &keys, 40).await;
     // Four connections for writes. The server waits an hour for a stopped writer.
     let store_options = StoreOptions {
-        lease: Duration::from_secs(3_600),
+        lease: Duration::from_hours(1),
         connections: 8,
         ..StoreOptions::default()
     };

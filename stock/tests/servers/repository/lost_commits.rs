@@ -10,7 +10,7 @@ use stock::{Answer, Change, Operation, Request, RequestId, StockKey};
 use testkit::{Mode, Proxy, eventually};
 
 use crate::support::backends::{Backend, leased, sim_locks};
-use crate::support::failpoints::once_at;
+use crate::support::failpoints::{self, once_at};
 use crate::support::own_process::own_process;
 use crate::support::records;
 
@@ -86,7 +86,7 @@ async fn the_outcome_of_a_lost_commit_reply_is_found_despite_a_locked_row() {
             async move { repository.apply(Request::batch(changes.into())).await }
         });
         eventually(async || come.load(Ordering::SeqCst)).await;
-        fail::remove(apart.moment);
+        failpoints::remove(apart.moment);
         eventually(async || apart.entries(held).await == round).await;
         let mut holder = apart.backend.store.begin().await.unwrap();
         holder.lock_rows(&[held]).await.unwrap();

@@ -10,6 +10,7 @@ use testkit::{Mode, PATIENCE, Proxy, RedisServer, Reply, Restart, eventually};
 use tokio::sync::Notify;
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
+use crate::support::failpoints;
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
 use crate::support::resident::{hash, open, open_lagging, pause_sync};
@@ -31,9 +32,9 @@ async fn levels_left_in_redis_by_a_rolled_back_load_are_not_used_for_orders() {
         .await
         .unwrap();
     let key = records::make(&hasty, 10).await;
-    fail::cfg("resident-loaded", "return").unwrap();
+    failpoints::plant("resident-loaded");
     hasty.change(lock(key, 1)).await.unwrap_err();
-    fail::remove("resident-loaded");
+    failpoints::remove("resident-loaded");
     let late = fields(&redis, &hash(key)).await;
 
     let resident = open(&backend, &redis, &locks_on(&nodes)).await;
@@ -119,7 +120,7 @@ async fn an_order_that_redis_lost_is_not_written_after_its_record_is_reloaded() 
             tokio::task::block_in_place(|| resumes.wait());
         }
     };
-    fail::cfg_callback("resident-kept-out", hang).unwrap();
+    failpoints::always_at("resident-kept-out", hang);
     seller.change(lock(key, 6)).await.unwrap();
     tokio::time::timeout(PATIENCE, hangs.notified())
         .await
@@ -177,7 +178,7 @@ async fn a_resident_read_succeeds_after_its_load_into_redis_meets_a_conflict() {
     resident.change(lock(key, 6)).await.unwrap();
     resident.wait_for_write_back(PATIENCE).await.unwrap();
     redis.command(&["DEL", &hash(key)]).await.unwrap();
-    fail::cfg("resident-loaded", "1*return").unwrap();
+    failpoints::plant_once("resident-loaded");
     assert_eq!(resident.get(key).await.unwrap().levels.locked(), 6);
 }
 

@@ -13,7 +13,7 @@ use crate::support::backends::{Backend, locks_on, sim_nodes};
 use crate::support::records::{self, lock};
 
 /// Longer than any test.
-const LONG: Duration = Duration::from_secs(3_600);
+const LONG: Duration = Duration::from_hours(1);
 
 /// A database and a Redis, for instances with a lag.
 struct Place {

@@ -8,6 +8,7 @@ use stock::internals::repository::StockRepository;
 use testkit::{PATIENCE, RedisServer, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
+use crate::support::failpoints;
 use crate::support::own_process::own_process;
 use crate::support::program::Service;
 use crate::support::records::{self, lock};
@@ -95,7 +96,7 @@ async fn an_instance_that_stands_in_asks_for_the_lease_again_after_it_repeats_an
     sell().await;
     lease.release().await.unwrap();
     // The order stays in the stream after its commit, as if another instance had just written it.
-    fail::cfg("resident-before-removal", "1*return").unwrap();
+    failpoints::plant_once("resident-before-removal");
     sell().await;
     eventually(async || {
         sell().await;

@@ -1,5 +1,6 @@
 //! Records move between Redis and the database.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use stock::internals::repository::RepositoryError;
@@ -80,12 +81,9 @@ async fn releasing_a_resident_record_during_a_sale_loses_and_duplicates_no_order
     for round in 0..10 {
         // A buyer on the other instance may make the record resident again first.
         if let Err(error) = both[round % 2].release(&[key]).await {
-            assert!(
-                matches!(
-                    error,
-                    RepositoryError::Store(_) | RepositoryError::Overloaded
-                ),
-                "{error:?}"
+            assert_matches!(
+                error,
+                RepositoryError::Store(_) | RepositoryError::Overloaded
             );
         }
     }

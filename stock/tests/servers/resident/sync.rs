@@ -6,6 +6,7 @@ use stock::{Change, Operation, Request, RequestId};
 use testkit::{PATIENCE, RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
+use crate::support::failpoints;
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
 use crate::support::resident::{ORDERS, hash, open, pause_sync};
@@ -19,7 +20,7 @@ async fn no_order_is_written_twice_if_the_sync_task_dies_after_its_commit() {
         let (redis, nodes) = (RedisServer::start().await.unwrap(), sim_nodes());
         let first = open(&backend, &redis, &locks_on(&nodes)).await;
         let key = records::make(first.as_ref(), 100).await;
-        fail::cfg("resident-before-removal", "return").unwrap();
+        failpoints::plant("resident-before-removal");
         for _ in 0..20 {
             first
                 .change(lock(key, 1).order(records::fresh_order()))
@@ -40,7 +41,7 @@ async fn no_order_is_written_twice_if_the_sync_task_dies_after_its_commit() {
         .await;
         assert!(!redis.keys(ORDERS).await.is_empty());
         drop(first);
-        fail::remove("resident-before-removal");
+        failpoints::remove("resident-before-removal");
         let second = open(&backend, &redis, &locks_on(&nodes)).await;
         let after = second.change(lock(key, 1)).await.unwrap();
         assert_eq!(after.levels.locked(), 21);

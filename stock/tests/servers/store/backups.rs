@@ -1,5 +1,6 @@
 //! Backups that block writes or commits.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
@@ -66,8 +67,5 @@ async fn creating_a_record_gives_outcome_unknown_if_the_connection_breaks_at_com
         .create(Id::new(1).unwrap(), key, records::quantity(1))
         .await
         .unwrap();
-    assert!(matches!(
-        created,
-        Creation::Created(_) | Creation::Existing(_)
-    ));
+    assert_matches!(created, Creation::Created(_) | Creation::Existing(_));
 }

@@ -1,5 +1,7 @@
 //! The rows that a transaction locks, and those that it leaves free.
 
+use std::assert_matches;
+
 use stock::internals::domain::RowWrite;
 use stock::internals::store::{RowLockWait, StoreError};
 use stock::{Change, Id, Operation, RequestId};
@@ -17,7 +19,7 @@ async fn waiting_too_long_for_a_row_lock_fails_with_a_conflict() {
 
     let mut other = backend.store.begin().await.unwrap();
     let error = other.lock_rows(&[key]).await.unwrap_err();
-    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    assert_matches!(error, StoreError::Conflict(_));
     other.rollback().await;
     holder.rollback().await;
     assert_eq!(backend.store.read(key).await.unwrap(), Some(held));
@@ -53,7 +55,7 @@ async fn the_rest_of_a_transaction_that_the_server_has_rolled_back_never_commits
         "a write has committed alone"
     );
     let error = victim.commit().await.unwrap_err();
-    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    assert_matches!(error, StoreError::Conflict(_));
     assert_eq!(stored().await, Some(untouched));
 }
 

@@ -1,5 +1,7 @@
 //! Migrations and constraints on MariaDB.
 
+use std::assert_matches;
+
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use stock::internals::store::{self, StoreError};
 use testkit::{SqlDatabase, eventually};
@@ -16,7 +18,7 @@ async fn migrating_fails_on_a_schema_that_needs_a_newer_program_version() {
                  execution_time) VALUES (9999, 'breaking later', TRUE, '', 0)";
     backend.database().query(newer).await.unwrap();
     let error = backend.store.migrate().await.unwrap_err();
-    assert!(matches!(error, StoreError::NewerSchema { .. }), "{error:?}");
+    assert_matches!(error, StoreError::NewerSchema { .. });
 }
 
 /// A long transaction, such as a backup, keeps the table from being changed.
@@ -51,10 +53,7 @@ async fn an_unfinished_migration_stops_only_the_versions_that_need_it() {
         .run_sql("UPDATE stock_migrations SET success = FALSE WHERE version = 5")
         .await;
     let error = backend.store.check_schema().await.unwrap_err();
-    assert!(
-        matches!(error, StoreError::OlderSchema { missing: 5 }),
-        "{error:?}"
-    );
+    assert_matches!(error, StoreError::OlderSchema { missing: 5 });
     backend.store.migrate().await.unwrap();
     backend.store.check_schema().await.unwrap();
 }
@@ -135,7 +134,7 @@ async fn reading_a_database_without_tables_fails_with_a_missing_table_error() {
     let database = SqlDatabase::shared().await.unwrap();
     let store = open(&database.url()).await.unwrap();
     let error = store.read(fresh_key()).await.unwrap_err();
-    assert!(matches!(error, StoreError::MissingTable(_)), "{error:?}");
+    assert_matches!(error, StoreError::MissingTable(_));
 }
 
 /// A database is dropped during a sale. Old and new connections get the same error.
@@ -162,6 +161,6 @@ async fn a_dropped_database_is_reported_as_a_schema_error_or_as_missing() {
     let error = store::open(&backend.url.parse().unwrap())
         .await
         .unwrap_err();
-    assert!(matches!(error, StoreError::MissingDatabase(_)), "{error:?}");
+    assert_matches!(error, StoreError::MissingDatabase(_));
     assert!(error.to_string().contains("does not exist"), "{error}");
 }

@@ -1,5 +1,6 @@
 //! Servers with unusual settings, versions and passwords.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -223,10 +224,7 @@ async fn a_database_server_that_is_too_old_is_rejected_with_its_version() {
         let error = store::open_with(&server.url("test").parse().unwrap(), store_options)
             .await
             .unwrap_err();
-        assert!(
-            matches!(&error, StoreError::TooOld { found, .. } if found.contains("10.5.29")),
-            "{error:?}"
-        );
+        assert_matches!(&error, StoreError::TooOld { found, .. } if found.contains("10.5.29"));
         assert_eq!(error.code(), "store_too_old");
     }
 }

@@ -10,6 +10,8 @@ use stock::{
     StockLevels, StockRecord,
 };
 
+use crate::support::failpoints;
+
 fn key(number: u64) -> StockKey {
     StockKey::new(number, 0).unwrap()
 }
@@ -301,6 +303,6 @@ fn a_changeset_that_disagrees_with_itself_is_never_saved() {
     };
     finish_after(|_| ());
     assert!(message(|work| work.put_row(row(0, 9), None)).contains("must rise"));
-    fail::cfg("held-sums-not-moved", "return").unwrap();
+    failpoints::plant("held-sums-not-moved");
     assert!(message(|_| ()).contains("must move with its holds"));
 }

@@ -19,7 +19,7 @@ async fn a_basket_from_the_library_is_the_same_request_as_over_http() {
         .unwrap();
     inventory.create("TEE", 10).await.unwrap();
     let of_order = |units| Line::new("TEE", units).order("42");
-    let minute = Duration::from_secs(60);
+    let minute = Duration::from_mins(1);
     let answer = inventory
         .basket()
         .add([Line::new("TEE", 5)

@@ -123,7 +123,7 @@ async fn an_import_dry_run_and_an_export_do_not_unlock_expired_holds() {
     let inventory = shop.inventory().await;
     let order = inventory.order("42");
     let lock = order.lock([("0-A", 2)]);
-    lock.expires_in(Duration::from_secs(3_600)).await.unwrap();
+    lock.expires_in(Duration::from_hours(1)).await.unwrap();
     inventory.close().await;
     backend
         .run_sql("UPDATE stock_holds SET expires_at = created_at")

@@ -8,6 +8,7 @@ use testkit::PATIENCE;
 use tokio::sync::Notify;
 
 use crate::support::backends::{Backend, sim_locks};
+use crate::support::failpoints;
 use crate::support::own_process::own_process;
 use crate::support::records::{self, basket, lock};
 
@@ -48,7 +49,7 @@ async fn a_request_in_a_transaction_is_still_applied_after_its_caller_cancels() 
             gone.wait();
         }
     };
-    fail::cfg_callback("redlocked-claimed", pause).unwrap();
+    failpoints::always_at("redlocked-claimed", pause);
     tokio::select! {
         answer = repository.change(lock(key, 1)) => panic!("the transaction has not paused: {answer:?}"),
         () = begun.notified() => {}

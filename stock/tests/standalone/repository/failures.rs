@@ -12,7 +12,7 @@ use testkit::PATIENCE;
 use tokio::task::JoinSet;
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
-use crate::support::failpoints::{CLAIMED, once_at};
+use crate::support::failpoints::{self, CLAIMED, once_at};
 use crate::support::own_process::own_process;
 use crate::support::records::{self, basket, make_many};
 
@@ -30,7 +30,9 @@ async fn requests_finish_and_apply_at_most_once_despite_panics_and_lock_node_out
         .with_queue_timeout(WAIT);
     let keys = make_many(&repository, 3, 1_000_000).await;
     for moment in ["redlocked-claimed", "redlocked-written"] {
-        fail::cfg(moment, "2%panic").unwrap();
+        failpoints::always_at(moment, || {
+            assert!(!rand::random_bool(0.02), "a planted panic");
+        });
     }
     let mut clients = JoinSet::new();
     let mut random = testkit::seeded_rng();

@@ -39,7 +39,7 @@ async fn fill(client: &Client, path: &'static str, body: &Value) -> usize {
 
 /// Returns how many such requests can wait for the lease of variant 1.
 async fn capacity(path: &'static str, body: Value) -> usize {
-    let running = Running::with(|it| it.request_timeout = Duration::from_secs(600)).await;
+    let running = Running::with(|it| it.request_timeout = Duration::from_mins(10)).await;
     let client = &running.client;
     client.make(1, 0).await;
     client.make(2, 100).await;

@@ -1,5 +1,6 @@
 //! SQLite files: new, missing, locked by another process, or read-only.
 
+use std::assert_matches;
 use std::io::{Seek as _, SeekFrom, Write as _};
 
 use stock::internals::repository::{Engine, StockRepository};
@@ -17,7 +18,7 @@ async fn opening_an_unreachable_database_fails_as_unavailable() {
         "sqlite:/nowhere/stock.db",
     ] {
         let error = open(url).await.unwrap_err();
-        assert!(matches!(error, StoreError::Unavailable(_)), "{error:?}");
+        assert_matches!(error, StoreError::Unavailable(_));
         assert!(!format!("{error:?} {error}").contains("hush"));
     }
 }
@@ -30,7 +31,7 @@ async fn a_transaction_fails_with_a_conflict_if_the_sqlite_file_stays_locked() {
     let other_process = migrated(&backend.url).await;
     let holder = backend.store.begin().await.unwrap();
     let error = other_process.begin().await.map(drop).unwrap_err();
-    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    assert_matches!(error, StoreError::Conflict(_));
     holder.rollback().await;
     other_process.begin().await.unwrap().rollback().await;
 }
@@ -75,7 +76,7 @@ async fn reading_a_sqlite_file_without_tables_fails_with_missing_table() {
     let store = open(&format!("sqlite:{}", path.display())).await.unwrap();
     assert!(path.exists(), "a missing file is made");
     let error = store.read(fresh_key()).await.unwrap_err();
-    assert!(matches!(error, StoreError::MissingTable(_)), "{error:?}");
+    assert_matches!(error, StoreError::MissingTable(_));
 }
 
 /// A file without write access. Root may write to any file, so this one needs a newer SQLite for

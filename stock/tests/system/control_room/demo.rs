@@ -9,14 +9,14 @@ use crate::support::control_room::DESKTOP;
 use crate::support::demo::Playing;
 
 /// The time in which the demo reaches any of its states.
-const IN_THE_DEMO: Duration = Duration::from_secs(120);
+const IN_THE_DEMO: Duration = Duration::from_mins(2);
 
 /// Starts the demo, and opens its page in a window of this size.
 async fn open(args: &[&str], (width, height): (u32, u32)) -> (Playing, Browser) {
     let browser = Browser::open(width, height).await;
     let playing = Playing::with(args, &[]);
     let url = playing.says("Control room: ").await;
-    browser.page.goto(&url).await.unwrap();
+    browser.goto(&url).await;
     (playing, browser)
 }
 
@@ -117,7 +117,7 @@ async fn draws_the_control_room_picture_for_the_readme() {
                     .every((it) => document.querySelector(it)) && document.querySelector('#throughput').dataset.seconds >= 20\
                     && parseFloat(document.querySelector('.sale:last-child .reserved').style.width) > 30";
     browser.until_true(IN_THE_DEMO, failures).await;
-    let picture = browser.page.screenshot().await.unwrap();
+    let picture = browser.screenshot().await;
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/control-room.png");
     std::fs::write(path, picture).unwrap();
     browser.close().await;

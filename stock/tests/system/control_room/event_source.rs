@@ -23,7 +23,7 @@ async fn an_event_source_gives_up_in_a_database_outage_and_a_new_one_misses_no_c
     let service = Service::start(&[("DATABASE_URL", &backend.url)]).await;
     service.client.make(1, 5).await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
-    browser.page.goto(service.url()).await.unwrap();
+    browser.goto(service.url()).await;
     browser.run("window.cursor = 0; window.versions = []").await;
     browser.run(OPEN_STREAM).await;
     browser.until_true(PATIENCE, "versions.length").await;

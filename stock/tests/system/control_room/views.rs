@@ -49,13 +49,7 @@ async fn view(browser: &Browser, title: &str) -> String {
 }
 
 async fn search(browser: &Browser, text: &str) -> String {
-    let field = browser
-        .page
-        .find(testkit::fantoccini::Locator::Id("q"))
-        .await
-        .unwrap();
-    field.clear().await.unwrap();
-    field.send_keys(&format!("{text}{ENTER}")).await.unwrap();
+    browser.fill("q", &format!("{text}{ENTER}")).await;
     view(browser, &format!("Search for {}", text.trim())).await
 }
 
@@ -78,7 +72,7 @@ fn assert_has(text: &str, part: &str) {
 async fn control_room_search_finds_records_by_sku_or_id_and_links_to_their_orders() {
     let running = shop().await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
-    browser.page.goto(&running.url("/")).await.unwrap();
+    browser.goto(&running.url("/")).await;
     let nodes =
         "document.querySelector('#nodes-title').textContent.startsWith('In-process lock nodes')";
     browser.until_true(PATIENCE, nodes).await;
@@ -140,7 +134,7 @@ async fn control_room_search_finds_records_by_sku_or_id_and_links_to_their_order
     click(&browser, ORDER).await;
     let order = view(&browser, &format!("Order {ORDER}")).await;
     assert_has(&order, &format!("3 Lines {MARKUP} 0 3 "));
-    browser.page.refresh().await.unwrap();
+    browser.refresh().await;
     assert_eq!(view(&browser, &format!("Order {ORDER}")).await, order);
 
     click(&browser, "Running out").await;
@@ -160,7 +154,7 @@ async fn control_room_search_finds_records_by_sku_or_id_and_links_to_their_order
 async fn the_stock_level_chart_spaces_its_points_by_time() {
     let running = shop().await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
-    browser.page.goto(&running.url("/")).await.unwrap();
+    browser.goto(&running.url("/")).await;
     let draw = "return import('/js/chart.js').then(({ levelChart }) => {
         const after = { stock: 1, available_stock: 1, locked_stock: 0, reserved_stock: 0 };
         const entries = ['01', '02', '11'].map((day) => ({ after, created_at: `2026-01-${day}T00:00:00Z` }));
@@ -188,7 +182,7 @@ async fn the_order_view_shows_shipped_returned_and_cancelled_units() {
 
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     let address = running.url("/#/orders/45");
-    browser.page.goto(&address).await.unwrap();
+    browser.goto(&address).await;
     assert_eq!(
         view(&browser, "Order 45").await,
         "Customer <b>c17 4 1 2 Lines SHOE-1 0 4 1 2"
@@ -202,7 +196,7 @@ async fn the_order_view_shows_shipped_returned_and_cancelled_units() {
     assert_eq!(browser.console_problems().await, Vec::<String>::new());
 
     let address = running.url("/#/orders/46");
-    browser.page.goto(&address).await.unwrap();
+    browser.goto(&address).await;
     assert_has(&view(&browser, "Order 46").await, "no such order");
     browser.close().await;
 }
@@ -224,7 +218,7 @@ async fn the_view_of_open_orders_shows_paid_orders_apart_from_carts() {
     post("/v1/operations", json!({"operations": carts})).await;
 
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
-    browser.page.goto(&running.url("/")).await.unwrap();
+    browser.goto(&running.url("/")).await;
     click(&browser, "Orders").await;
     view(&browser, "Open orders").await;
     // The last two columns are times in the browser's format, so only their presence is compared.
@@ -270,7 +264,7 @@ async fn each_control_room_view_fits_a_desktop_and_a_phone_without_sideways_scro
     for (width, height) in [DESKTOP, PHONE] {
         let browser = Browser::open(width, height).await;
         for (name, address, title) in views {
-            browser.page.goto(&running.url(address)).await.unwrap();
+            browser.goto(&running.url(address)).await;
             view(&browser, title).await;
             browser
                 .until_true(PATIENCE, "!document.querySelector('#view .chart:empty')")
@@ -304,17 +298,12 @@ async fn a_control_room_deep_link_opens_its_view_after_login() {
     let tokens = "read:only-a-storefront,monitor:the-whole-page-0";
     let running = Running::with_tokens(Mode::Service, &[], tokens).await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
-    browser.page.goto(&running.url("/#/stock")).await.unwrap();
+    browser.goto(&running.url("/#/stock")).await;
     let log_in = async |token: &str| {
         browser
             .until_true(PATIENCE, "!document.querySelector('#login').hidden")
             .await;
-        let field = browser
-            .page
-            .find(testkit::fantoccini::Locator::Id("token"))
-            .await
-            .unwrap();
-        field.send_keys(&format!("{token}{ENTER}")).await.unwrap();
+        browser.fill("token", &format!("{token}{ENTER}")).await;
     };
     log_in("only-a-storefront").await;
     browser

@@ -1,5 +1,6 @@
 //! A database that dies or hangs during a rush: errors come soon, and no answered change is lost.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -173,7 +174,7 @@ async fn on_a_hung_database_only_a_commit_has_an_unknown_outcome() {
     };
     let (committed, changed) = tokio::time::timeout(LONGEST_SILENCE, ends).await.unwrap();
     assert_eq!(changed.code(), "store_unavailable", "{changed:?}");
-    assert!(matches!(committed, StoreError::Unknown(_)), "{committed:?}");
+    assert_matches!(committed, StoreError::Unknown(_));
 
     tokio::time::resume();
     Outage::Hung.end(&backend).await;

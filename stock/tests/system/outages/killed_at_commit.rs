@@ -11,6 +11,7 @@ use tokio::task::JoinHandle;
 
 use crate::servers::repository::lost_commits::{Apart, REDLOCK, ROW_LOCK};
 use crate::support::backends::Backend;
+use crate::support::failpoints;
 use crate::support::own_process::own_process;
 use crate::support::records;
 
@@ -56,7 +57,7 @@ pub(crate) async fn killed_between_commit_and_its_answer(apart: &Apart, case: Ca
         async move { repository.apply(request).await }
     });
     eventually(async || come.load(Ordering::SeqCst)).await;
-    fail::remove(apart.moment);
+    failpoints::remove(apart.moment);
     if case.committed {
         eventually(async || apart.entries(key).await == 2).await;
     }

@@ -7,6 +7,7 @@ use testkit::{PATIENCE, RedisServer, eventually_within};
 
 use crate::servers::resident::lease::is_free;
 use crate::support::backends::{Backend, locks_on, sim_nodes};
+use crate::support::failpoints;
 use crate::support::own_process::own_process;
 use crate::support::records::{self, lock};
 use crate::support::resident::open;
@@ -28,11 +29,11 @@ async fn a_sync_task_that_fails_releases_its_lease() {
         !is_free(&locks_on(&nodes)).await,
         "it keeps the lease while all is well"
     );
-    fail::cfg("resident-before-removal", "return").unwrap();
+    failpoints::plant("resident-before-removal");
     resident.change(lock(key, 1)).await.unwrap();
     let others = locks_on(&nodes);
     eventually_within(Duration::from_secs(3), async || is_free(&others).await).await;
-    fail::remove("resident-before-removal");
+    failpoints::remove("resident-before-removal");
     resident.wait_for_write_back(PATIENCE).await.unwrap();
     assert_eq!(
         records::reconciled_audit(backend.store.as_ref(), key)

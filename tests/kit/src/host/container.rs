@@ -1,9 +1,15 @@
 //! A server in a container, on a published port that stays the same after restarts.
 
-#[cfg(feature = "containers")]
-mod engine;
-#[cfg(not(feature = "containers"))]
-mod no_engine;
+cfg_select! {
+    feature = "containers" => {
+        mod engine;
+        use engine::Container;
+    }
+    _ => {
+        mod no_engine;
+        use no_engine::Container;
+    }
+}
 
 use std::net::SocketAddr;
 use std::process::Stdio;
@@ -15,13 +21,9 @@ use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard};
 use crate::error::{FaultError, StartError};
 use crate::port::Port;
 use crate::reaper::Reaper;
-#[cfg(feature = "containers")]
-use engine::Container;
-#[cfg(not(feature = "containers"))]
-use no_engine::Container;
 
 /// Time limit for pulling an image.
-const PULLED_WITHIN: Duration = Duration::from_secs(120);
+const PULLED_WITHIN: Duration = Duration::from_mins(2);
 
 /// The image and the settings of a container.
 #[derive(Debug)]

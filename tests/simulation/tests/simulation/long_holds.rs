@@ -15,7 +15,7 @@ use crate::record::{Record, Report};
 use crate::world::{manager, nodes, run_with};
 
 const SEEDS: u64 = 100;
-const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+const WEEK: Duration = Duration::from_hours(7 * 24);
 const WORLD: Duration = Duration::from_secs(15);
 
 /// A name that all clients lock with the same `hold_at_least`.

@@ -199,7 +199,7 @@ fn replay() {
         return;
     };
     if let Some(bug) = bug() {
-        fail::cfg(bug, "return").unwrap();
+        redlock::internals::failpoints::plant(&bug);
     }
     let Some((first, end)) = seeds.split_once("..") else {
         let report = run(&Plan::new(seeds.parse().unwrap()));

@@ -19,7 +19,7 @@ const ROUNDS: usize = 3;
 /// The number of new managers in each round. A manager connects when it first asks for the lock.
 const NEWCOMERS: usize = 3;
 /// Longer than the quarantine of any node.
-const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE: Duration = Duration::from_mins(1);
 
 /// One manager holds a lease, and all nodes but the first restart or lose keys. The other managers
 /// ask for the lock until the lease ends.

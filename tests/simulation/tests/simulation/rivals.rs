@@ -25,7 +25,7 @@ const POLL: Duration = Duration::from_secs(1);
 /// to hang, however near the others are.
 const NODE_TIMEOUT: Duration = Duration::from_millis(50);
 /// Longer than the restart guard, and than all turns of a race.
-const PATIENCE: Duration = Duration::from_secs(120);
+const PATIENCE: Duration = Duration::from_mins(2);
 const RACES: u64 = 5;
 
 /// The cases that a run over all seeds must have.

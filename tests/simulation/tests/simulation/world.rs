@@ -19,7 +19,7 @@ const RUSHES: u64 = 4;
 /// The number of readers of each manager in a rush.
 const READERS: u64 = 4;
 /// The longest time of a world.
-const LIMIT: Duration = Duration::from_secs(1_200);
+const LIMIT: Duration = Duration::from_mins(20);
 /// The longest time to come to rest. Dead connections must be noticed and replaced.
 const REST: Duration = Duration::from_secs(3);
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use redlock::internals::{format_duration, parse_duration};
 use redlock::{MAX_ANY_NAMES, RestartGuard};
 
 const TIME_FORMAT_HINT: &str =
@@ -41,7 +42,7 @@ pub(crate) fn parse_time(text: &str) -> Result<Duration, String> {
     if let Ok(seconds) = text.parse() {
         return Ok(Duration::from_secs(seconds));
     }
-    humantime::parse_duration(text).map_err(|_| TIME_FORMAT_HINT.to_owned())
+    parse_duration(text).ok_or_else(|| TIME_FORMAT_HINT.to_owned())
 }
 
 /// Parses a restart guard.
@@ -58,17 +59,10 @@ pub(crate) fn parse_restart_guard(text: &str) -> Result<RestartGuard, String> {
     }
 }
 
-/// Formats a duration in the syntax that the options accept, such as `1h30m`.
-pub(crate) fn format_flag_time(time: Duration) -> String {
-    humantime::format_duration(time)
-        .to_string()
-        .replace(' ', "")
-}
-
 /// Formats a `time` that is too long. Adds a hint if the command line has it as a bare number,
 /// because the user may have meant milliseconds.
 pub(crate) fn format_excessive_time(time: Duration) -> String {
-    let (text, seconds) = (format_flag_time(time), time.as_secs().to_string());
+    let (text, seconds) = (format_duration(time), time.as_secs().to_string());
     let mut ours = std::env::args_os().take_while(|arg| arg != "--");
     if ours.any(|arg| arg.to_string_lossy().rsplit('=').next() == Some(&seconds)) {
         format!("{text} (a bare number means seconds; for milliseconds, write {seconds}ms)")

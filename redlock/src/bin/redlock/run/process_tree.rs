@@ -342,10 +342,10 @@ pub(crate) fn reap_children() -> ReapedChildren {
 /// Makes this process the parent of its orphaned descendants. Returns false if the system does not
 /// support that.
 fn enable_orphan_adoption() -> bool {
-    #[cfg(target_os = "linux")]
-    return nix::sys::prctl::set_child_subreaper(true).is_ok();
-    #[cfg(not(target_os = "linux"))]
-    false
+    cfg_select! {
+        target_os = "linux" => nix::sys::prctl::set_child_subreaper(true).is_ok(),
+        _ => false,
+    }
 }
 
 /// Returns the `members` to which a nested `redlock run` forwards `signal`. We skip them, because

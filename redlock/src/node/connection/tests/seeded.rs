@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -20,6 +19,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::server::{FORBIDDEN, Fate, Kind, Link, Server};
 use super::{TTL, acquire, claim, peers, send};
 use crate::failpoint::PLANTED;
+use crate::mutex::Mutex;
 use crate::node::connection::Connection;
 use crate::node::connection::transport::CallLimits;
 use crate::node::{Reply, Request, Response};
@@ -42,7 +42,7 @@ const FAULTS: [Fate; 7] = [
     Fate::Silent,
 ];
 /// Long enough for every timeout and retry of a connection.
-const REST: Duration = Duration::from_secs(60);
+const REST: Duration = Duration::from_mins(1);
 
 /// The broken invariant, if there is one.
 type Verdict<T = ()> = Result<T, String>;

@@ -1,9 +1,9 @@
 //! A connection to a server that Sentinels have named. The tests play the Sentinels.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -11,6 +11,7 @@ use super::server::{Link, Server};
 use super::{acquire, claim, peers, send};
 use crate::clock::{Clock, Moment};
 use crate::error::Cause;
+use crate::mutex::Mutex;
 use crate::node::connection::Connection;
 use crate::node::primary::{Primary, PrimaryStatus};
 use crate::node::{ConnectionState, Reply, Request, Response};
@@ -18,7 +19,7 @@ use crate::protocol::fencing::FencingToken;
 use crate::protocol::restart::RestartGuard;
 
 const SECOND: Duration = Duration::from_secs(1);
-const OLD: Duration = Duration::from_secs(3_600);
+const OLD: Duration = Duration::from_hours(1);
 
 struct Scene {
     server: Arc<Mutex<Server>>,
@@ -110,7 +111,7 @@ async fn a_grant_waits_for_sentinel_confirmation_while_the_node_shows_connecting
         ConnectionState::Connecting
     );
     scene.confirm();
-    assert!(matches!(response.await, Ok(Reply::Granted { .. })));
+    assert_matches!(response.await, Ok(Reply::Granted { .. }));
     assert_eq!(scene.connection.status().connection, ConnectionState::Up);
     assert_eq!(scene.server.lock().connections, 1);
 }

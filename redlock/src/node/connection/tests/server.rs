@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::TTL;
 use crate::clock::Clock;
 use crate::error::{Cause, FailureKind, NodeError};
+use crate::mutex::Mutex;
 use crate::node::connection::transport::CallLimits;
 use crate::node::connection::{
     Call, CallError, CallOptions, Connection, HandshakeOptions, Notice, PendingRequest, Session,

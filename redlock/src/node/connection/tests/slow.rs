@@ -1,5 +1,6 @@
 //! A node that responds late: within the node timeout, or only after a long freeze.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -29,10 +30,7 @@ async fn connections_for_an_acquire(delay_seconds: u64, mut first_fate: Option<F
     let (server, connection) = server.connect();
     connection.join_peers(&peers(TTL, Duration::from_secs(20), RestartGuard::Off));
     let response = send(&connection, acquire(&claim("order:42", "value"))).await;
-    assert!(
-        matches!(response, Ok(Ok(Reply::Granted { .. }))),
-        "{response:?}"
-    );
+    assert_matches!(response, Ok(Ok(Reply::Granted { .. })));
     server.lock().connections
 }
 

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use redis::ConnectionInfo;
 use tokio::sync::watch;
 
 use crate::clock::Moment;
 use crate::error::NodeError;
+use crate::mutex::Mutex;
 use crate::node::Warning;
 use crate::node::primary::PrimaryStatus;
 use crate::node::redis::dial::Dialer;

@@ -1,8 +1,7 @@
 //! The name of a node.
 
-use parking_lot::Mutex;
-
 use super::masking::shown_url;
+use crate::mutex::Mutex;
 
 /// A node's name, as messages show it and as the manager compares it.
 #[derive(Clone)]

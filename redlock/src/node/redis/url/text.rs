@@ -69,7 +69,7 @@ fn starts_with_address_and_word(text: &str) -> bool {
 /// Returns the login with the hosts, and the path with its first slash.
 pub(super) fn authority_and_path(url: &str) -> (&str, &str) {
     let (_, rest) = url.split_once(':').unwrap_or_default();
-    let rest = rest.strip_prefix("//").unwrap_or(rest);
+    let rest = rest.trim_prefix("//");
     let rest = rest.split(['?', '#']).next().unwrap_or(rest);
     rest.split_at(rest.find('/').unwrap_or(rest.len()))
 }
@@ -90,10 +90,7 @@ pub(super) fn split_host_and_port(address: &str) -> Option<(&str, Option<&str>)>
         _ => (address, None),
     };
     let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    let is_host = match host
-        .strip_prefix('[')
-        .and_then(|rest| rest.strip_suffix(']'))
-    {
+    let is_host = match host.strip_circumfix('[', ']') {
         Some(bracketed) => bracketed.parse::<Ipv6Addr>().is_ok(),
         None => !host.is_empty() && host.bytes().all(is_name),
     };

@@ -8,7 +8,6 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
-use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use self::host_check::HostCheck;
@@ -19,6 +18,7 @@ use super::slots::SlotMap;
 use super::warnings::Warnings;
 use crate::clock::Clock;
 use crate::error::NodeError;
+use crate::mutex::Mutex;
 use crate::node::Warning;
 use crate::node::connection::ConnectProgress;
 use crate::node::redis::advice::ServerRole;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use redis::aio::MultiplexedConnection;
 use redis::{ConnectionAddr, ConnectionInfo, Value};
 use tokio::sync::watch;
@@ -15,6 +14,7 @@ use tokio::time::{Instant, timeout};
 use super::identity::ClusterIdentity;
 use super::slots::SlotMap;
 use crate::error::{Cause, NodeError};
+use crate::mutex::Mutex;
 use crate::node::connection::ConnectProgress;
 use crate::node::redis::advice::ServerRole;
 use crate::node::redis::dial::{Dialer, OpenConnection};

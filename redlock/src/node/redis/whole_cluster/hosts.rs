@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use redis::ConnectionInfo;
 
 use super::host::Host;
 use super::identity::ClusterIdentity;
+use crate::mutex::Mutex;
 use crate::node::redis::dial::Dialer;
 use crate::node::redis::hosts::Address;
 

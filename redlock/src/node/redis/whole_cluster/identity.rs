@@ -3,13 +3,13 @@
 
 use std::collections::HashSet;
 
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::slots::SlotMap;
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, FailureKind, NodeError};
 use crate::failpoint::planted;
+use crate::mutex::Mutex;
 use crate::node::redis::hosts::Address;
 
 const FOREIGN_SERVER_MESSAGE: &str = "the server lists none of the primaries that this client \

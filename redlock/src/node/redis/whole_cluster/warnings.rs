@@ -3,9 +3,8 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
-
 use crate::background;
+use crate::mutex::Mutex;
 use crate::node::redis::hosts::Address;
 use crate::node::{Warning, WarningKind};
 

@@ -1,5 +1,6 @@
 //! Addresses that come to lead to another server: one of another cluster, or the new primary.
 
+use std::assert_matches;
 use std::sync::{Arc, OnceLock};
 
 use redlock::Redlock;
@@ -117,7 +118,7 @@ async fn a_client_that_connects_again_ignores_another_cluster_at_a_host_of_its_u
     cluster.shards()[0].pause().await.unwrap();
     let [first, second] = clients.each_ref().map(|it| it.lock("b").wait(3 * SECOND));
     let outcomes = tokio::join!(first, second);
-    assert!(matches!(outcomes, (Err(_), Err(_))), "{outcomes:?}");
+    assert_matches!(outcomes, (Err(_), Err(_)));
     assert_unused(&foreign).await;
 }
 

@@ -1,5 +1,7 @@
 //! What the restart guard of a shard holds up, and what it must leave working.
 
+use std::assert_matches;
+
 use futures_util::future::join_all;
 use redlock::{Builder, Cause, LockError, Redlock};
 use testkit::{PATIENCE, Proxy, RedisCluster, RedisServer, Reply, Restart, eventually};
@@ -60,10 +62,7 @@ async fn locks_at_once(redlock: &Redlock, names: &[&str]) {
 
 async fn assert_guarded(redlock: &Redlock, name: &str, words: &str) {
     let error = redlock.try_lock(name).await.unwrap_err();
-    assert!(
-        matches!(&error, LockError::Unavailable { nodes, .. } if matches!(nodes[0].cause, Cause::Quarantined { .. })),
-        "{error}"
-    );
+    assert_matches!(&error, LockError::Unavailable { nodes, .. } if matches!(nodes[0].cause, Cause::Quarantined { .. }), "{error}");
     assert!(
         error.retry_after().is_some() && error.to_string().contains(words),
         "{error}"
@@ -174,10 +173,7 @@ async fn a_shard_that_keeps_losing_keys_or_is_dead_holds_up_only_its_own_new_loc
     ] {
         assert!(preflight.contains(words), "{preflight}");
     }
-    assert!(matches!(
-        rival.node_status()[0].1,
-        Some(Cause::Quarantined { .. })
-    ));
+    assert_matches!(rival.node_status()[0].1, Some(Cause::Quarantined { .. }));
     for guard in [held, read] {
         renewed(&guard).await;
         guard.release().await.unwrap();

@@ -1,5 +1,7 @@
 //! Failovers by real Sentinels. The old primary keeps taking writes for several seconds.
 
+use std::assert_matches;
+
 use redlock::{Guard, Redlock};
 use testkit::{RedisServer, Reply, SentinelGroup, eventually, eventually_within};
 
@@ -38,10 +40,7 @@ async fn a_sentinel_user_limited_to_address_lookups_locks_and_follows_a_failover
     let redlock = guarded(&format!("{}?{login}", group.url()), 2 * SECOND);
     drop(redlock.lock("job").await.unwrap());
     let warnings = redlock.preflight().await.warnings;
-    assert!(
-        matches!(&warnings[..], [only] if only.contains("+sentinel|master")),
-        "{warnings:?}"
-    );
+    assert_matches!(&warnings[..], [only] if only.contains("+sentinel|master"), "{warnings:?}");
 
     let new = group.fail_over().await;
     let has_moved = async || {
@@ -115,7 +114,7 @@ async fn a_failover_with_a_replica_that_syncs_slowly_gives_no_second_holder() {
     }
     let leader = group.sentinels[0].command("SENTINEL MASTER locks").await;
     let old_port = Reply::from(&*group.servers[0].port().to_string());
-    assert!(matches!(leader, Ok(Reply::List(fields)) if fields.contains(&old_port)));
+    assert_matches!(leader, Ok(Reply::List(fields)) if fields.contains(&old_port));
     guard.release().await.unwrap();
 }
 

@@ -1,6 +1,7 @@
 //! In any order of events, a record has one lease at a time, and each record that wants a lease
 //! gets one in the end.
 
+use std::assert_matches;
 use std::collections::{HashMap, HashSet};
 
 use rand::rngs::StdRng;
@@ -215,7 +216,7 @@ async fn without_a_quorum_jobs_run_without_leases_and_lease_requests_are_throttl
         let now = world.now + pauses * QUORUM_RETRY_INTERVAL;
         for variant in 1..=RECORDS {
             let admission = table.admit(StockKey::new(variant, 0).unwrap(), now, now);
-            assert!(matches!(admission, Admission::WithoutLease));
+            assert_matches!(admission, Admission::WithoutLease);
         }
         assert_eq!(table.take_wanted().len(), requests);
     }

@@ -135,7 +135,7 @@ fn check_encoding_and_strip_bom(bytes: &[u8]) -> Result<&[u8], Problem> {
             let detail = "the body is UTF-16; send it as UTF-8";
             Err(Problem::new(Code::UnsupportedMediaType, detail))
         }
-        _ => Ok(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes)),
+        _ => Ok(bytes.trim_prefix(BYTE_ORDER_MARK)),
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 
 use crate::metrics::GaugeIncrement;
 

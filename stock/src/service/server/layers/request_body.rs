@@ -10,7 +10,7 @@ use std::time::Duration;
 use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::Request;
 use hyper::body::Frame;
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 
 use crate::service::memory::{BodyMemoryPool, MemoryReservation};
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use redlock::internals::Mutex;
 use tokio::runtime::Handle;
 use tracing::{Instrument as _, Span};
 

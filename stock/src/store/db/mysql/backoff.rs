@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::store::StoreError;
 
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
-const MAX_BACKOFF: Duration = Duration::from_secs(60);
+const MAX_BACKOFF: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
 pub(super) struct HostCheckBackoff {

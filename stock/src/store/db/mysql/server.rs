@@ -39,7 +39,7 @@ pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
 /// The major, minor and patch number of a version.
 pub(super) fn parse_version(version: &str) -> (u32, u32, u32) {
     // Strip the prefix `5.5.5-`, which some MariaDB servers add for the sake of old replicas.
-    let numbers = version.strip_prefix("5.5.5-").unwrap_or(version);
+    let numbers = version.trim_prefix("5.5.5-");
     let mut numbers = numbers.split(|character: char| !character.is_ascii_digit());
     let mut next = || {
         numbers

@@ -6,10 +6,11 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-use parking_lot::RwLock;
 use serde_json::Value;
 use sqlx::sqlite::{SqliteConnection, SqliteRow};
 use sqlx::{Column as _, Executor as _, Row as _, SqlStr, Statement as _};
+
+use crate::rw_lock::RwLock;
 
 /// The queries that this process has run, by their own text. All texts are constants, so their
 /// number is limited.

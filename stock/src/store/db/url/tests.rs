@@ -1,5 +1,7 @@
 //! Valid and invalid URLs, and what is shown of them.
 
+use std::assert_matches;
+
 use super::*;
 
 fn error(text: &str) -> String {
@@ -12,7 +14,7 @@ fn mysql_and_mariadb_urls_are_accepted_and_shown_without_the_login() {
         let url: DatabaseUrl = format!("{scheme}://me:secret@db.example:3307/shop")
             .parse()
             .unwrap();
-        assert!(matches!(url, DatabaseUrl::MySql(_)));
+        assert_matches!(url, DatabaseUrl::MySql(_));
         assert_eq!(url.to_string(), format!("{scheme}://db.example:3307/shop"));
         assert!(!format!("{url:?}").contains("secret"));
     }

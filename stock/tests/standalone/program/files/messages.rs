@@ -1,5 +1,7 @@
 //! Many problems of one kind share a message, although each names its own record.
 
+use std::assert_matches;
+
 use crate::support::files::Shop;
 
 /// The fewest problems that share a message.
@@ -60,9 +62,6 @@ async fn each_kind_of_import_problem_is_printed_once_with_its_number_of_rows() {
         let flags = Vec::from_iter(flags.split_whitespace());
         let said = shop.import(file(header, row), &flags).await;
         let messages = Vec::from_iter(said.errors.lines().filter(|line| line.contains(cause)));
-        assert!(
-            matches!(messages[..], [only] if only.contains(" rows: lines ")),
-            "{said:#?}"
-        );
+        assert_matches!(messages[..], [only] if only.contains(" rows: lines "), "{said:#?}");
     }
 }

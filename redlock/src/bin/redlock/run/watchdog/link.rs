@@ -60,10 +60,10 @@ impl Moment {
     pub(crate) fn now() -> Self {
         // Use a clock that keeps running while the computer is suspended, because the lease keeps
         // expiring then.
-        #[cfg(target_os = "linux")]
-        let clock = ClockId::Boottime;
-        #[cfg(not(target_os = "linux"))]
-        let clock = ClockId::Monotonic;
+        let clock = cfg_select! {
+            target_os = "linux" => ClockId::Boottime,
+            _ => ClockId::Monotonic,
+        };
         Self(Duration::try_from(clock_gettime(clock)).unwrap_or_default())
     }
 

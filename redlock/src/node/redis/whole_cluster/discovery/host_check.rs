@@ -26,7 +26,7 @@ use crate::node::redis::whole_cluster::identity::{self, ClusterIdentity};
 const CHECK_DELAY_AFTER_FOREIGN_RESPONSE: Duration = Duration::from_secs(1);
 /// How often one of the hosts is asked while nothing is wrong. A host name can come to lead to
 /// another cluster without any connection breaking.
-const ROUTINE_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+const ROUTINE_CHECK_INTERVAL: Duration = Duration::from_mins(1);
 /// How often the check is repeated until all hosts pass.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a check waits for a host that is silent, if no other host belongs to another cluster.

@@ -1,9 +1,10 @@
 //! Renewal: a held lock stays held, a lost one is reported, and an ended one stays ended.
 
 use std::assert_matches;
+use std::time::Instant;
 
 use futures_util::future::try_join_all;
-use redlock::{ExtendError, LossReason};
+use redlock::{ExtendError, Guard, LossReason};
 use testkit::{PATIENCE, RedisServer, Restart};
 
 use crate::support::{LONG_TTL, SECOND, builder_for, command, long_lived, warmed_up};
@@ -75,6 +76,7 @@ async fn renewals_of_many_leases_are_batched_into_few_commands() {
     let redlock = warmed_up(builder.ttl(ttl).max_ttl(ttl)).await;
     let lock = |lease| redlock.lock(format!("lease:{lease}")).into_future();
     let guards = try_join_all((0..LEASES).map(lock)).await.unwrap();
+    let taken = Instant::now();
     command(&server, &["CONFIG", "RESETSTAT"]).await;
     let counts = async || {
         let stats = command(&server, &["INFO", "commandstats"]).await;
@@ -86,7 +88,8 @@ async fn renewals_of_many_leases_are_batched_into_few_commands() {
         // Each renewal reads the owner of the key. Other operations do not.
         (count("cmdstat_get:calls="), count("cmdstat_evalsha:calls="))
     };
-    testkit::eventually(async || counts().await.0 >= LEASES).await;
+    let is_renewed = |guard: &Guard| taken.elapsed() + guard.validity() > ttl;
+    testkit::eventually(async || counts().await.0 >= LEASES && guards.iter().all(is_renewed)).await;
     let (renewals, commands) = counts().await;
     println!("{renewals} renewals in {commands} commands");
     assert!(

@@ -129,7 +129,9 @@ async fn reads_by_sku_need_no_query_after_the_first_read_or_a_cache_warm_up() {
         let (_cold, client) = site.serve(&[]).await;
         let before = site.queries().await;
         assert_eq!(levels(&client, &page).await, first);
-        site.queries().await == before + 1
+        let queries = site.queries().await - before;
+        println!("{queries} queries after `cache warm`");
+        queries == 1
     })
     .await;
 }

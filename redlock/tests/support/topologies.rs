@@ -13,6 +13,22 @@ pub(crate) async fn fail_over(sentinel: &Sentinel, replica: &RedisServer) {
     until_replication_shows(replica, "role:master").await;
 }
 
+/// Runs `CLUSTER FAILOVER` on `replica`, and returns when `primary` follows it. Redis gives up a
+/// failover after five seconds, so this repeats the command.
+pub(crate) async fn fail_over_shard(primary: &RedisServer, replica: &RedisServer) {
+    let repeat = async {
+        loop {
+            // The command fails on a replica that has just been promoted.
+            replica.command(&["CLUSTER", "FAILOVER"]).await.unwrap();
+            tokio::time::sleep(6 * SECOND).await;
+        }
+    };
+    tokio::select! {
+        () = until_replication_shows(primary, "role:slave") => {}
+        () = repeat => {}
+    }
+}
+
 /// Starts a primary and its replica, and returns when the replica has the data.
 pub(crate) async fn primary_and_replica() -> [RedisServer; 2] {
     let [primary, replica] = RedisServer::fleet(2).await.unwrap().try_into().unwrap();

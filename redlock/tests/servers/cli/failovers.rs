@@ -8,7 +8,9 @@ use tokio::process::Child;
 
 use crate::support::cli::{Notes, assert_status, ended, output, stdout};
 use crate::support::sentinels::{three_sentinels_of, url_of};
-use crate::support::topologies::{fail_over, primary_and_replica, until_replication_shows};
+use crate::support::topologies::{
+    fail_over, fail_over_shard, primary_and_replica, until_replication_shows,
+};
 use crate::support::users::{user, with_url};
 use crate::support::{SECOND, command, unguarded, warm_up};
 
@@ -105,8 +107,7 @@ async fn a_waiting_run_survives_the_failover_of_a_single_shard_behind_a_proxy() 
     let url = format!("redis://{}", address.addr());
     let standby = Standby::start(&url, primary, &replica).await;
 
-    command(&replica, &["CLUSTER", "FAILOVER"]).await;
-    until_replication_shows(primary, "role:slave").await;
+    fail_over_shard(primary, &replica).await;
     // Gossip that arrives out of order can make the old primary respond with `CLUSTERDOWN` first.
     eventually(async || match without_info.try_lock("other").await {
         Err(LockError::Unavailable {

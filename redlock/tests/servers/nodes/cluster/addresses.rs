@@ -7,7 +7,7 @@ use redlock::Redlock;
 use testkit::{Delivery, Direction, Mode, Port, Proxy, RedisCluster, RedisServer, eventually};
 
 use super::NAMES;
-use crate::support::topologies::until_replication_shows;
+use crate::support::topologies::fail_over_shard;
 use crate::support::{SECOND, command, commands_run, logs, millis, unguarded};
 
 pub(super) fn url_at(hosts: &[std::net::SocketAddr]) -> String {
@@ -38,11 +38,6 @@ pub(super) async fn listed_replica(cluster: &mut RedisCluster) -> RedisServer {
     replica
 }
 
-async fn fail_over(primary: &RedisServer, replica: &RedisServer) {
-    command(replica, &["CLUSTER", "FAILOVER"]).await;
-    until_replication_shows(primary, "role:slave").await;
-}
-
 /// Waits until an idle client asks `server` for its slots, which it does every 10 s.
 async fn until_asked_for_slots(server: &RedisServer) {
     // Redis 6.2 does not count subcommands separately.
@@ -68,7 +63,7 @@ async fn a_client_stays_with_its_cluster_when_another_one_gets_a_primarys_addres
         idle_client(&url_at(&[other.addr()])).await,
         idle_client(&url_at(&[old.addr()])).await,
     ];
-    fail_over(old, &replica).await;
+    fail_over_shard(old, &replica).await;
     RedisCluster::reuse_address_of(old).await.unwrap();
     for redlock in clients {
         let guard = redlock.lock("b").await.unwrap();
@@ -239,7 +234,7 @@ async fn a_lease_survives_a_failover_that_the_announced_address_follows() {
     front_port.set(front.addr().port()).unwrap();
     let builder = super::maintenance::with_long_leases().nodes([url_at(&[front.addr()])]);
     let guard = builder.build().unwrap().lock("job").await.unwrap();
-    fail_over(old, &new).await;
+    fail_over_shard(old, &new).await;
     front.lead_to(new.addr());
     eventually(async || guard.extend(600 * SECOND).await.is_ok()).await;
 }

@@ -11,9 +11,7 @@ use super::NAMES;
 use super::addresses::url_at;
 use crate::support::accidents::set_policy;
 use crate::support::full_node::fill;
-use crate::support::topologies::{
-    move_slots_of, slot_of, until_replicated, until_replication_shows,
-};
+use crate::support::topologies::{fail_over_shard, move_slots_of, slot_of, until_replicated};
 use crate::support::users::{rules_of_the_guide, user};
 use crate::support::{NODE_TIMEOUT, SECOND, command, commands_run, millis, renewed};
 
@@ -221,8 +219,7 @@ async fn after_a_failover_a_rival_waits_for_the_longer_lease_of_a_holder_that_is
     assert!(holder.ready(PATIENCE).await);
     until_replicated(primary, &replica).await;
     drop(holder);
-    command(&replica, &["CLUSTER", "FAILOVER"]).await;
-    until_replication_shows(primary, "role:slave").await;
+    fail_over_shard(primary, &replica).await;
     let error = client(&url_at(&[replica.addr()]))
         .try_lock("b")
         .await
@@ -259,8 +256,7 @@ async fn leases_continue_next_to_a_silent_replica_and_through_a_planned_failover
     replica.resume().await.unwrap();
     until_replicated(primary, &replica).await;
 
-    command(&replica, &["CLUSTER", "FAILOVER"]).await;
-    until_replication_shows(primary, "role:slave").await;
+    fail_over_shard(primary, &replica).await;
     renewed(&held).await;
     eventually(async || redlock.node_status()[0].1.is_some()).await;
     assert_guarded(&redlock, "b", "may have lost keys").await;

@@ -95,7 +95,7 @@ const TABLES: [(&str, &[Row]); 14] = [
         Row::new("memory per lease", "many-leases: held", MEMORY),
         Row::new("time to take another lock meanwhile, p99", "many-leases: held", ACQUIRE_P99),
         Row::new("wait of 1,000 readers in four processes, p99", "readers: four processes", WAIT_P99),
-        Row::new("time to take another lock, with 1,000 readers in 250 processes, p99", "beside-readers: 250 processes", ACQUIRE_P99),
+        Row::new("p99 time to take another lock while 250 processes have 1,000 readers", "beside-readers: 250 processes", ACQUIRE_P99),
         Row::new("utilisation of 8 slots by 64 tasks of one manager", "slots: one manager", BUSY),
         Row::new("the same, with four managers", "slots: four managers", BUSY),
         Row::new("time to serve 3,000 waiting tasks after their node hung for 2 s", "recovery: after a hang", SERVED),

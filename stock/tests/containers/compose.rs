@@ -96,8 +96,8 @@ impl Project {
     }
 
     /// The project's Dockerfile, changed so that the program uses the libraries of this machine.
-    /// They may be newer than those of the image. So any Debian will do as the base, and the test
-    /// takes the one that the test command provides.
+    /// Those libraries may be newer than the image's. The program then needs nothing from its base
+    /// image, so the test uses the Debian that `cargo xtask test` pulls.
     async fn dockerfile(&self) -> String {
         let folder = self.context.path().join("host");
         std::fs::create_dir(&folder).unwrap();

@@ -20,6 +20,7 @@ pub(crate) const ALL: &[Test] = testkit::tests![
     row_locks_get_the_pool_that_sells_most,
     the_round_trips_of_a_lone_buyer_are_reported,
     the_costs_of_growing_carts_are_reported,
+    every_contender_can_take_a_second_turn,
     another_program_takes_turns_with_this_one,
     a_database_that_forgets_is_not_measured,
     the_database_of_a_service_keeps_its_lock_nodes,
@@ -130,6 +131,12 @@ fn the_costs_of_growing_carts_are_reported() {
     assert_eq!(figures("log entries"), [8.0], "{printed}");
     assert!(figures("binary log")[0] > 0.0, "{printed}");
     assert_eq!(figures("processor of both").len(), 1, "{printed}");
+}
+
+/// Each turn has a new Redis, which `resident` rejects while records are resident in another.
+fn every_contender_can_take_a_second_turn() {
+    let printed = measure(&["--scene=http", "--rounds=2"]);
+    assert_eq!(printed.matches("round 2, http, ").count(), 3, "{printed}");
 }
 
 fn another_program_takes_turns_with_this_one() {

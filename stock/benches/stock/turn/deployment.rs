@@ -8,6 +8,7 @@ use anyhow::{Context as _, ensure};
 use futures_util::future::try_join_all;
 use rustix::process::Signal;
 use testkit::{Mode, PATIENCE, Port, Proxy, RedisServer, StockServer};
+use tokio::process::Command;
 use url::Url;
 
 use super::Turn;
@@ -24,6 +25,8 @@ use crate::scene::WriterFault;
 pub(crate) struct Deployment {
     instances: Vec<StockServer>,
     failing_writer: Option<FailingWriter>,
+    /// Moves resident records back to the database, so that a later turn can use another Redis.
+    release_residents: Option<Command>,
     _network: Network,
     _redis: RedisServer,
 }
@@ -80,10 +83,17 @@ impl Deployment {
                 fault,
             });
         }
+        let release_residents = (turn.contender == Contender::Resident).then(|| {
+            let mut command = Command::new(program);
+            command.args(["residents", "release"]);
+            command.env_clear().envs(variables);
+            command
+        });
         let start = async |(mut command, _reserved)| StockServer::start(&mut command).await;
         Ok(Self {
             instances: try_join_all(commands.into_iter().map(start)).await?,
             failing_writer,
+            release_residents,
             _network: network,
             _redis: redis,
         })
@@ -142,6 +152,10 @@ impl Deployment {
             .iter()
             .chain(slow_writer.map(|writer| &writer.instance));
         try_join_all(running.map(stop)).await?;
+        if let Some(mut release) = self.release_residents {
+            let output = release.output().await?;
+            ensure!(output.status.success(), "records stay resident: {output:?}");
+        }
         Ok(())
     }
 }

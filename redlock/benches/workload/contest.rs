@@ -159,14 +159,13 @@ impl Record {
     pub(crate) fn turn(&self, time: Duration) -> Turn {
         let length = |wait: &Wait| wait.granted.duration_since(wait.asked).unwrap_or_default();
         let waits = Times::from_iter(self.waits.iter().map(length));
-        let total_wait: Duration = self.waits.iter().map(length).sum();
         let requests = self.waits.len() as f64;
         let mean = self.locks() / self.sections.len() as f64;
         let least = self.sections.iter().copied().min().unwrap_or_default();
         vec![
             (RATE, self.locks() / time.as_secs_f64()),
             (BUSY, self.held / time.as_secs_f64()),
-            (WAIT_MEAN, total_wait.as_secs_f64() / requests),
+            (WAIT_MEAN, waits.mean()),
             (WAIT_P50, waits.percentile(50)),
             (WAIT_P99, waits.percentile(99)),
             (WAIT_MAX, waits.percentile(100)),

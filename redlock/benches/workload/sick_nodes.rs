@@ -98,11 +98,11 @@ async fn compete(managers: &[Contender], time: Duration) -> anyhow::Result<Turn>
         waits.extend(task_waits?);
     }
     let long_waits = waits.iter().filter(|wait| **wait > LONG_WAIT).count();
-    let total_wait: Duration = waits.iter().sum();
+    let waits = Times::from_iter(waits);
     Ok(vec![
-        (RATE, waits.len() as f64 / time.as_secs_f64()),
-        (WAIT_MEAN, total_wait.as_secs_f64() / waits.len() as f64),
-        (WAIT_P99, Times::from_iter(waits).percentile(99)),
+        (RATE, waits.count() as f64 / time.as_secs_f64()),
+        (WAIT_MEAN, waits.mean()),
+        (WAIT_P99, waits.percentile(99)),
         (LONG_WAITS, long_waits as f64),
     ])
 }

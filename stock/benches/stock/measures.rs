@@ -3,6 +3,7 @@
 use testkit::measure::{Measure, Unit};
 
 pub(crate) const RATE: Measure = Measure::new("a second", Unit::Number);
+pub(crate) const MEAN: Measure = Measure::new("mean", Unit::Seconds);
 pub(crate) const P50: Measure = Measure::new("p50", Unit::Seconds);
 pub(crate) const P90: Measure = Measure::new("p90", Unit::Seconds);
 pub(crate) const P99: Measure = Measure::new("p99", Unit::Seconds);

@@ -4,8 +4,8 @@ use testkit::measure::{self, Bar, Column, Panel, Row, Sheet, Table};
 
 use crate::contender::Contender;
 use crate::measures::{
-    BINARY_LOG, BOTH_PROCESSORS, ENTRIES, FEED_P99, MEMORY, ORDER_TRIPS, P90, P99, PAYMENT_TRIPS,
-    RATE,
+    BINARY_LOG, BOTH_PROCESSORS, ENTRIES, FEED_P99, MEAN, MEMORY, ORDER_TRIPS, P90, P99,
+    PAYMENT_TRIPS, RATE,
 };
 
 const ROW_LOCKS: Column = column(Contender::RowLock, "row locks");
@@ -29,12 +29,17 @@ const TABLES: [(&str, &[Row]); 5] = [
         Row::new("ordinary day", "shop-web", RATE),
         Row::new("no popular item", "shop-cold", RATE),
     ]),
-    ("time to order and pay, p99", &[
-        Row::new("a gift shop's real orders", "shop-history", P99),
-        Row::new("flash sale of one item", "shop-hot", P99),
-        Row::new("ordinary day", "shop-web", P99),
-        Row::new("ordinary day at 200 orders per second", "shop-steady", P99),
-        Row::new("no popular item", "shop-cold", P99),
+    ("time to order and pay", &[
+        Row::new("a gift shop's real orders, mean", "shop-history", MEAN),
+        Row::new("the same, p99", "shop-history", P99),
+        Row::new("flash sale of one item, mean", "shop-hot", MEAN),
+        Row::new("the same, p99", "shop-hot", P99),
+        Row::new("ordinary day, mean", "shop-web", MEAN),
+        Row::new("the same, p99", "shop-web", P99),
+        Row::new("ordinary day at 200 orders per second, mean", "shop-steady", MEAN),
+        Row::new("the same, p99", "shop-steady", P99),
+        Row::new("no popular item, mean", "shop-cold", MEAN),
+        Row::new("the same, p99", "shop-cold", P99),
     ]),
     ("measurement", &[
         Row::new("round trips for an order in an idle shop", "shop-alone", ORDER_TRIPS),

@@ -18,7 +18,8 @@ use crate::count;
 use crate::database::Database;
 use crate::load;
 use crate::measures::{
-    FAILED, FEED_P99, LEAST, MEMORY, ORDER_TRIPS, P50, P90, P99, PAYMENT_TRIPS, PROCESSOR, RATE,
+    FAILED, FEED_P99, LEAST, MEAN, MEMORY, ORDER_TRIPS, P50, P90, P99, PAYMENT_TRIPS, PROCESSOR,
+    RATE,
 };
 use crate::plan::Plan;
 use crate::scene::{Asks, Scene};
@@ -91,6 +92,7 @@ impl Turn<'_> {
         let rate = all.served / self.length.as_secs_f64();
         let mut figures = vec![
             (RATE, rate),
+            (MEAN, all.times.mean()),
             (P50, all.times.percentile(50)),
             (P90, all.times.percentile(90)),
             (P99, all.times.percentile(99)),

@@ -1,4 +1,4 @@
-//! Percentiles of durations.
+//! The mean and the percentiles of durations.
 
 use std::time::Duration;
 
@@ -21,6 +21,12 @@ impl Times {
     #[must_use]
     pub fn count(&self) -> usize {
         self.0.len()
+    }
+
+    /// Returns the mean in seconds. Not a number if there are no durations.
+    #[must_use]
+    pub fn mean(&self) -> f64 {
+        self.0.iter().sum::<Duration>().as_secs_f64() / self.count() as f64
     }
 
     /// Returns the seconds that `percent` of the durations do not exceed. Not a number if there are
@@ -48,4 +54,11 @@ fn percentiles_cover_the_durations_of_all_clients() {
     let percentiles = [50, 99, 100].map(|percent| times.percentile(percent));
     assert_eq!(percentiles, [100.0, 198.0, 200.0]);
     assert!(Times::default().percentile(50).is_nan());
+}
+
+#[test]
+fn the_mean_includes_a_long_wait_that_the_median_hides() {
+    let times = Times::from_iter([1, 1, 10].map(Duration::from_secs));
+    assert_eq!([times.percentile(50), times.mean()], [1.0, 4.0]);
+    assert!(Times::default().mean().is_nan());
 }

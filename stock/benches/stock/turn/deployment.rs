@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use futures_util::future::try_join_all;
 use rustix::process::Signal;
-use testkit::{Mode, PATIENCE, Port, Proxy, RedisServer, StockServer};
+use testkit::{Mode, PATIENCE, Port, Proxy, RedisServer, Reply, StockServer};
 use tokio::process::Command;
 use url::Url;
 
@@ -28,7 +28,7 @@ pub(crate) struct Deployment {
     /// Moves resident records back to the database, so that a later turn can use another Redis.
     release_residents: Option<Command>,
     _network: Network,
-    _redis: RedisServer,
+    redis: RedisServer,
 }
 
 /// The writer of a scene with a fault. It has no clients of its own.
@@ -95,7 +95,7 @@ impl Deployment {
             failing_writer,
             release_residents,
             _network: network,
-            _redis: redis,
+            redis,
         })
     }
 
@@ -153,6 +153,10 @@ impl Deployment {
             .chain(slow_writer.map(|writer| &writer.instance));
         try_join_all(running.map(stop)).await?;
         if let Some(mut release) = self.release_residents {
+            // The release would write them too, and so hide a faulty shutdown from the count.
+            let count_orders = ["XLEN", "product_stock:resident:orders"];
+            let waiting = self.redis.command(&count_orders).await?;
+            ensure!(waiting == Reply::Int(0), "orders still wait: {waiting:?}");
             let output = release.output().await?;
             ensure!(output.status.success(), "records stay resident: {output:?}");
         }

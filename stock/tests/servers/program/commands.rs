@@ -38,15 +38,15 @@ async fn resident_orders_survive_a_shutdown_and_reconcile_reports_differences() 
     for _ in 0..20 {
         program.client.until_readyz_contains(READY).await.ok();
     }
-    let waiting = redis
-        .command(&["XLEN", "product_stock:resident:orders"])
-        .await
-        .unwrap();
+    let count_orders = ["XLEN", "product_stock:resident:orders"];
+    let waiting = redis.command(&count_orders).await.unwrap();
     assert_eq!(waiting, Reply::Int(20), "a look at it writes nothing");
     let checked = run(&folder, &["check"], &variables).await;
     assert!(checked.status.success(), "while orders wait: {checked:?}");
     program.signal(Signal::TERM);
     assert_eq!(program.ended().await, Some(0));
+    let waiting = redis.command(&count_orders).await.unwrap();
+    assert_eq!(waiting, Reply::Int(0), "the shutdown writes all orders");
 
     let reconciled = run(&folder, &["reconcile"], &variables).await;
     let said = String::from_utf8_lossy(&reconciled.stdout).into_owned();

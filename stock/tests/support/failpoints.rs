@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+pub(crate) use redlock::internals::failpoints::plant;
+#[cfg(feature = "server-tests")]
+pub(crate) use redlock::internals::failpoints::remove;
 use redlock::internals::failpoints::set;
-pub(crate) use redlock::internals::failpoints::{plant, remove};
 
 /// The lease is granted, and the row has not been read.
 pub(crate) const BEFORE_CLAIM: &str = "redlocked-before-claim";

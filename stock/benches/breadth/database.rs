@@ -53,7 +53,7 @@ impl Database {
     pub(crate) async fn run(&self, script: &str) -> anyhow::Result<Finished> {
         let mut tool = match self {
             Self::File(path) => sqlite_tool(path),
-            Self::Server(server, name) => mariadb_tool(server.server.port(), name),
+            Self::Server(server, name) => server.tool(name),
         };
         let finished = meter::run(&mut tool, script).await;
         let finished = finished.context("cannot run the database's tool; is it installed?")?;
@@ -67,18 +67,5 @@ fn sqlite_tool(path: &Path) -> Command {
     let mut tool = Command::new("sqlite3");
     tool.args(["-bail", "-tabs", "-init", "/dev/null", "-nullvalue", "\\N"]);
     tool.args(["-cmd", "PRAGMA synchronous = FULL"]).arg(path);
-    tool
-}
-
-fn mariadb_tool(port: u16, name: &str) -> Command {
-    let mut tool = Command::new("mariadb");
-    tool.args(["--no-defaults", "--batch", "--quick", "--skip-column-names"]);
-    tool.args([
-        "--local-infile",
-        "--skip-ssl",
-        "--user=root",
-        "--host=127.0.0.1",
-    ]);
-    tool.arg(format!("--port={port}")).arg(name);
     tool
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use anyhow::ensure;
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike as _;
 use nix::time::clock_getcpuclockid;
@@ -55,10 +56,27 @@ impl MeteredServer {
         })
     }
 
+    /// Returns the command of the server's own client.
+    pub(crate) fn tool(&self, database: &str) -> Command {
+        let mut tool = Command::new("mariadb");
+        tool.args(["--no-defaults", "--batch", "--quick", "--skip-column-names"]);
+        tool.args([
+            "--local-infile",
+            "--skip-ssl",
+            "--user=root",
+            "--host=127.0.0.1",
+        ]);
+        tool.arg(format!("--port={}", self.server.port()));
+        tool.arg(database);
+        tool
+    }
+
     /// Returns the processor time so far, after the work that a commit leaves behind.
     async fn processor_time_once_idle(&self) -> anyhow::Result<Duration> {
         let wait_for_purge = "SET GLOBAL innodb_max_purge_lag_wait = 0";
-        self.server.query("", wait_for_purge).await?;
+        // The tool has no timeout. After a large prune, the purge can take minutes.
+        let waited = run(&mut self.tool("mysql"), wait_for_purge).await?;
+        ensure!(waited.status.success(), "SQL has failed: {}", waited.output);
         loop {
             let before = processor_time_of(self.process)?;
             sleep(IDLE_CHECK_INTERVAL).await;

@@ -153,7 +153,8 @@ impl Deployment {
             .chain(slow_writer.map(|writer| &writer.instance));
         try_join_all(running.map(stop)).await?;
         if let Some(mut release) = self.release_residents {
-            // The release would write them too, and so hide a faulty shutdown from the count.
+            // Check first that the shutdown has written all orders, because the release would write
+            // any that remain.
             let count_orders = ["XLEN", "product_stock:resident:orders"];
             let waiting = self.redis.command(&count_orders).await?;
             ensure!(waiting == Reply::Int(0), "orders still wait: {waiting:?}");

@@ -130,6 +130,7 @@ impl Scene {
                 rival.overlaps(url, evict_lock(primary)).await
             }
             Accident::LossyFailover | Accident::ForcedFailover => {
+                self.cluster.until_electable(&self.replica).await;
                 primary.allow_replication(false).await.unwrap();
                 rival.overlaps(url, self.fail_over(accident)).await
             }

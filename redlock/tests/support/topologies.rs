@@ -13,9 +13,11 @@ pub(crate) async fn fail_over(sentinel: &Sentinel, replica: &RedisServer) {
     until_replication_shows(replica, "role:master").await;
 }
 
-/// Runs `CLUSTER FAILOVER` on `replica`, and returns when `primary` follows it. Redis gives up a
-/// failover after five seconds, so this repeats the command.
-pub(crate) async fn fail_over_shard(primary: &RedisServer, replica: &RedisServer) {
+/// Runs `CLUSTER FAILOVER` on `replica`, and returns when the first shard's primary follows it.
+/// Redis gives up a failover after five seconds, so this repeats the command.
+pub(crate) async fn fail_over_shard(cluster: &RedisCluster, replica: &RedisServer) {
+    let primary = &cluster.shards()[0];
+    cluster.until_electable(replica).await;
     let repeat = async {
         loop {
             // The command fails on a replica that has just been promoted.

@@ -107,7 +107,7 @@ async fn a_waiting_run_survives_the_failover_of_a_single_shard_behind_a_proxy() 
     let url = format!("redis://{}", address.addr());
     let standby = Standby::start(&url, primary, &replica).await;
 
-    fail_over_shard(primary, &replica).await;
+    fail_over_shard(&cluster, &replica).await;
     // Gossip that arrives out of order can make the old primary respond with `CLUSTERDOWN` first.
     eventually(async || match without_info.try_lock("other").await {
         Err(LockError::Unavailable {

@@ -52,7 +52,7 @@ impl ClusterFault {
         let follows_old = format!("master_port:{}\r\n", old.port());
         let new = members.showing(&follows_old).await.pop();
         let new = new.context("the primary has no replica")?;
-        members.until_replica_is_known(&old).await?;
+        members.until_electable(&new).await?;
         run(&new, command).await?;
         members.until_owned(self.slot, &new).await?;
         let follows = || shows(&old, "INFO replication", "master_link_status:up");

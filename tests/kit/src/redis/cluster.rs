@@ -114,6 +114,32 @@ impl RedisCluster {
         Ok(())
     }
 
+    /// Whether `replica` would get the vote of `voter` in a failover. False if either is down.
+    ///
+    /// A replica that loses an election cannot hold another one for a minute, so wait for this
+    /// first. The voter must have heard whose replica it is, which takes seconds. The voter must
+    /// also have an answer to its last ping. Otherwise it may be reconnecting, and drop its vote.
+    pub async fn can_elect(voter: &RedisServer, replica: &RedisServer) -> bool {
+        let (Ok(own), Ok(known)) = tokio::join!(
+            replica.command(&["CLUSTER", "NODES"]),
+            voter.command(&["CLUSTER", "NODES"])
+        ) else {
+            return false;
+        };
+        let Some(own) = members(&own).find(|member| member.flags == "myself,slave") else {
+            return false;
+        };
+        members(&known)
+            .any(|known| known.id == own.id && known.primary == own.primary && known.has_answered)
+    }
+
+    /// Waits until every shard [can elect](Self::can_elect) `replica`.
+    pub async fn until_electable(&self, replica: &RedisServer) {
+        for shard in &self.shards {
+            eventually(|| Self::can_elect(shard, replica)).await;
+        }
+    }
+
     fn empty() -> Self {
         Self {
             shards: Vec::new(),
@@ -262,6 +288,28 @@ impl RedisCluster {
         }
         Ok(server)
     }
+}
+
+/// A line of `CLUSTER NODES`.
+struct Member<'a> {
+    id: &'a str,
+    flags: &'a str,
+    primary: &'a str,
+    /// Whether the member is connected, and no ping to it is outstanding.
+    has_answered: bool,
+}
+
+fn members(nodes: &Reply) -> impl Iterator<Item = Member<'_>> {
+    let lines = nodes.text().unwrap_or_default().lines();
+    lines.filter_map(|line| match Vec::from_iter(line.split(' '))[..] {
+        [id, _, flags, primary, ping_sent, _, _, link, ..] => Some(Member {
+            id,
+            flags,
+            primary,
+            has_answered: ping_sent == "0" && link == "connected",
+        }),
+        _ => None,
+    })
 }
 
 async fn add_slots(server: &RedisServer, range: RangeInclusive<u16>) {

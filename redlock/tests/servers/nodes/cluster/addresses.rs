@@ -63,7 +63,7 @@ async fn a_client_stays_with_its_cluster_when_another_one_gets_a_primarys_addres
         idle_client(&url_at(&[other.addr()])).await,
         idle_client(&url_at(&[old.addr()])).await,
     ];
-    fail_over_shard(old, &replica).await;
+    fail_over_shard(&cluster, &replica).await;
     RedisCluster::reuse_address_of(old).await.unwrap();
     for redlock in clients {
         let guard = redlock.lock("b").await.unwrap();
@@ -234,7 +234,7 @@ async fn a_lease_survives_a_failover_that_the_announced_address_follows() {
     front_port.set(front.addr().port()).unwrap();
     let builder = super::maintenance::with_long_leases().nodes([url_at(&[front.addr()])]);
     let guard = builder.build().unwrap().lock("job").await.unwrap();
-    fail_over_shard(old, &new).await;
+    fail_over_shard(&cluster, &new).await;
     front.lead_to(new.addr());
     eventually(async || guard.extend(600 * SECOND).await.is_ok()).await;
 }

@@ -219,7 +219,7 @@ async fn after_a_failover_a_rival_waits_for_the_longer_lease_of_a_holder_that_is
     assert!(holder.ready(PATIENCE).await);
     until_replicated(primary, &replica).await;
     drop(holder);
-    fail_over_shard(primary, &replica).await;
+    fail_over_shard(&cluster, &replica).await;
     let error = client(&url_at(&[replica.addr()]))
         .try_lock("b")
         .await
@@ -256,7 +256,7 @@ async fn leases_continue_next_to_a_silent_replica_and_through_a_planned_failover
     replica.resume().await.unwrap();
     until_replicated(primary, &replica).await;
 
-    fail_over_shard(primary, &replica).await;
+    fail_over_shard(&cluster, &replica).await;
     renewed(&held).await;
     eventually(async || redlock.node_status()[0].1.is_some()).await;
     assert_guarded(&redlock, "b", "may have lost keys").await;

@@ -68,12 +68,11 @@ impl Members {
         until("all servers know the new primary of a slot", agrees).await
     }
 
-    /// Waits until all servers know the replica of `primary`, or they would not elect it.
-    pub(crate) async fn until_replica_is_known(&self, primary: &RedisServer) -> anyhow::Result<()> {
-        let role = format!("slave {}", id(primary).await?);
+    /// Waits until all servers can elect `replica`.
+    pub(crate) async fn until_electable(&self, replica: &RedisServer) -> anyhow::Result<()> {
         for server in &self.servers {
-            let knows = || shows(server, "CLUSTER NODES", &role);
-            until("all servers know a replica", knows).await?;
+            let can_elect = || RedisCluster::can_elect(server, replica);
+            until("all servers can elect a replica", can_elect).await?;
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use crate::support::accidents::{
     KEY, Rival, client, evict_lock, replacement_gives_second_holder, set_policy,
 };
-use crate::support::topologies::{move_slots_of, until_replicated};
+use crate::support::topologies::{move_slots_of, until_replicated, until_replication_shows};
 use crate::support::{SECOND, command};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -159,6 +159,7 @@ impl Scene {
         let has_election = accident == Accident::ForcedFailover && self.address.is_none();
         let how = if has_election { "FORCE" } else { "TAKEOVER" };
         command(&self.replica, &["CLUSTER", "FAILOVER", how]).await;
+        until_replication_shows(&self.replica, "role:master").await;
         if let Some(address) = &self.address {
             address.lead_to(self.replica.addr());
         }
@@ -167,6 +168,7 @@ impl Scene {
     async fn cut_gives_second_holder(&self, accident: Accident, rival: Rival) -> bool {
         let servers = Vec::from_iter(self.cluster.shards().iter().chain([&self.replica]));
         let bus = ClusterBus::through_proxies(&servers).await;
+        self.cluster.until_electable(&self.replica).await;
         for server in &servers {
             command(
                 server,

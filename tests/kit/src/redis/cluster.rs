@@ -114,7 +114,7 @@ impl RedisCluster {
         Ok(())
     }
 
-    /// Whether `replica` would get the vote of `voter` in a failover. False if either is down.
+    /// Whether `voter` is ready to vote for `replica` in a failover. False if either is down.
     ///
     /// A replica that loses an election cannot hold another one for a minute, so wait for this
     /// first. The voter must have heard whose replica it is, which takes seconds. The voter must

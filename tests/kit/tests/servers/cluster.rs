@@ -30,18 +30,23 @@ async fn an_electable_replica_wins_its_first_election() {
     let mut cluster = RedisCluster::start().await.unwrap();
     let replica = cluster.add_replica(0).await.unwrap();
     cluster.until_electable(&replica).await;
-    replica.command(&["CLUSTER", "FAILOVER"]).await.unwrap();
+    let reply = replica.command(&["CLUSTER", "FAILOVER"]).await.unwrap();
+    assert_eq!(reply.text(), Some("OK"));
     // Redis does not repeat a failover that a command has started.
     eventually(async || replica.command(&["DEL", "b"]).await.unwrap() == Reply::Int(0)).await;
 }
 
 #[tokio::test]
 async fn a_replica_that_misses_a_ping_is_not_electable() {
-    let mut cluster = RedisCluster::of_one_shard().await.unwrap();
+    // With this timeout, the primary stays connected to the silent replica.
+    let builder = RedisServer::builder()
+        .arg("--cluster-node-timeout")
+        .arg("600000");
+    let mut cluster = RedisCluster::of_one_shard_with(builder).await.unwrap();
     let replica = cluster.add_replica(0).await.unwrap();
-    cluster.until_electable(&replica).await;
     let primary = &cluster.shards()[0];
     let bus = ClusterBus::through_proxies(&[primary, &replica]).await;
+    cluster.until_electable(&replica).await;
     bus.cut_off(&replica).await;
     eventually(async || !RedisCluster::can_elect(primary, &replica).await).await;
 }

@@ -10,7 +10,7 @@ mod losses;
 mod negative;
 mod once;
 mod order;
-mod payments;
+pub(crate) mod payments;
 pub(crate) mod recovery;
 mod stale;
 mod sums;

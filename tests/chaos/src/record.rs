@@ -5,6 +5,7 @@ pub(crate) mod locks;
 pub(crate) mod stock;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -31,6 +32,7 @@ pub(crate) struct Record {
     heard: Mutex<Vec<Heard>>,
     ops: Mutex<Vec<Op>>,
     faults: Mutex<Vec<Span>>,
+    without_quorum: Mutex<Option<Range<Nanos>>>,
     done: Mutex<Vec<(Nanos, u64)>>,
     notes: Mutex<Vec<String>>,
     broken: Mutex<Vec<String>>,
@@ -43,6 +45,7 @@ impl Record {
             heard: Mutex::default(),
             ops: Mutex::default(),
             faults: Mutex::default(),
+            without_quorum: Mutex::default(),
             done: Mutex::default(),
             notes: Mutex::default(),
             broken: Mutex::default(),
@@ -84,6 +87,11 @@ impl Record {
         lock(&self.faults).push(span);
     }
 
+    /// Sets the time in which payments had to go on without a quorum.
+    pub(crate) fn without_quorum(&self, window: Range<Nanos>) {
+        *lock(&self.without_quorum) = Some(window);
+    }
+
     /// Adds a remark to the report.
     pub(crate) fn note(&self, note: impl Into<String>) {
         lock(&self.notes).push(note.into());
@@ -107,6 +115,11 @@ impl Record {
             .iter()
             .rev()
             .any(|(at, done)| *done > 0 && *at >= last)
+    }
+
+    /// Whether a request so far satisfies `condition`.
+    pub(crate) fn has_op(&self, condition: impl FnMut(&Op) -> bool) -> bool {
+        lock(&self.ops).iter().any(condition)
     }
 
     /// Returns the keys that `client` has asked for since `moment`, and has got.
@@ -154,6 +167,7 @@ impl Record {
             locks: Locks::from_heard(std::mem::take(&mut *lock(&self.heard))),
             ops: std::mem::take(&mut *lock(&self.ops)),
             faults: std::mem::take(&mut *lock(&self.faults)),
+            without_quorum: lock(&self.without_quorum).take(),
             done: std::mem::take(&mut *lock(&self.done)),
             notes: std::mem::take(&mut *lock(&self.notes)),
             broken: std::mem::take(&mut *lock(&self.broken)),
@@ -177,6 +191,8 @@ pub(crate) struct History {
     pub(crate) locks: Locks,
     pub(crate) ops: Vec<Op>,
     pub(crate) faults: Vec<Span>,
+    /// The time in which payments had to go on without a quorum.
+    pub(crate) without_quorum: Option<Range<Nanos>>,
     /// The number of successful operations, by time.
     pub(crate) done: Vec<(Nanos, u64)>,
     pub(crate) notes: Vec<String>,

@@ -97,9 +97,6 @@ impl Fault for NodeFault {
     }
 }
 
-/// The name of a [`QuorumLoss`].
-pub(crate) const NO_QUORUM: &str = "lock nodes without a quorum";
-
 /// A majority of the lock nodes fails at the same moment.
 #[derive(Debug)]
 pub(crate) struct QuorumLoss {
@@ -111,7 +108,7 @@ impl QuorumLoss {
     /// The first node hangs, and the others are dead.
     pub(crate) fn new(nodes: &[Arc<Node>]) -> Self {
         let hows = iter::once(How::Stop).chain(iter::repeat(How::KillAndReturn));
-        Self::of(NO_QUORUM, nodes, hows)
+        Self::of("lock nodes without a quorum", nodes, hows)
     }
 
     /// The nodes keep running, but lose their keys in this way.

@@ -1,38 +1,25 @@
-//! Payments go on while the lock nodes have no quorum. Only the second half of each outage counts,
-//! because leases from before it may still be valid in the first.
+//! Payments go on while the lock nodes have no quorum. The first half of the planned outage does
+//! not count, because leases from before it may still be valid.
 
-use crate::clock::seconds;
-use crate::faults::node::NO_QUORUM;
-use crate::record::{Asked, History, Op, Span, TEMPORARY_ERRORS, Verdict};
+use std::ops::Range;
+
+use crate::clock::{Nanos, seconds};
+use crate::record::{Asked, History, Op, TEMPORARY_ERRORS, Told, Verdict};
 
 pub(super) fn check(history: &History) -> Vec<String> {
-    let faults = history.faults.iter();
-    let outages = Vec::from_iter(faults.filter(|fault| fault.name == NO_QUORUM));
-    if outages.is_empty() {
+    let Some(window) = &history.without_quorum else {
         return vec!["the quorum was never lost, so nothing was shown".to_owned()];
-    }
-    let violations = outages.into_iter();
-    violations
-        .flat_map(|outage| check_outage(history, outage))
-        .collect()
-}
-
-fn check_outage(history: &History, outage: &Span) -> Vec<String> {
-    // The span ends when the nodes are back, so leave out its last tenth.
-    let length = outage.to - outage.from;
-    let window = outage.from + length / 2..outage.to - length / 10;
-    let is_in_window = |op: &&Op| is_payment(op) && window.contains(&op.at);
-    let (mut violations, mut is_any_taken) = (Vec::new(), false);
-    for op in history.ops.iter().filter(is_in_window) {
-        match op.told.as_ref().map(|told| (&told.verdict, told.at)) {
-            Some((Verdict::Done { .. }, at)) => is_any_taken |= window.contains(&at),
-            Some((Verdict::Refused { code }, _)) if TEMPORARY_ERRORS.contains(&code.as_str()) => {
-                violations.push(format!("a payment failed with {code}: {:?}", op.asked));
-            }
-            _ => {}
+    };
+    let mut violations = Vec::new();
+    for op in &history.ops {
+        if is_payment_in(op, window)
+            && let Verdict::Refused { code } = op.verdict()
+            && TEMPORARY_ERRORS.contains(&code.as_str())
+        {
+            violations.push(format!("a payment failed with {code}: {:?}", op.asked));
         }
     }
-    if !is_any_taken {
+    if !history.ops.iter().any(|op| is_taken_in(op, window)) {
         violations.push(format!(
             "no payment was taken from {:.1} s to {:.1} s",
             seconds(history.started, window.start),
@@ -40,6 +27,17 @@ fn check_outage(history: &History, outage: &Span) -> Vec<String> {
         ));
     }
     violations
+}
+
+/// Whether `op` is a payment that began and succeeded in `window`.
+pub(crate) fn is_taken_in(op: &Op, window: &Range<Nanos>) -> bool {
+    let is_done =
+        |told: &Told| matches!(told.verdict, Verdict::Done { .. }) && told.at < window.end;
+    is_payment_in(op, window) && op.told.as_ref().is_some_and(is_done)
+}
+
+fn is_payment_in(op: &Op, window: &Range<Nanos>) -> bool {
+    is_payment(op) && window.contains(&op.at)
 }
 
 fn is_payment(op: &Op) -> bool {

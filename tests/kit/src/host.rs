@@ -7,6 +7,8 @@ pub(crate) mod local;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use tokio::time::timeout;
+
 use crate::error::{FaultError, StartError};
 use container::ContainerHost;
 use local::LocalHost;
@@ -14,6 +16,9 @@ use local::LocalHost;
 /// How long a server may take to answer. This is much longer than usual, because test machines get
 /// busy.
 const READY_WITHIN: Duration = Duration::from_secs(90);
+
+/// A starting server may accept a connection and never answer it. The probe is then repeated.
+const PROBE_WITHIN: Duration = Duration::from_secs(10);
 
 /// One of the places where a server can run.
 #[derive(Debug)]
@@ -126,7 +131,7 @@ impl Host {
             if let Self::Local(host) = self {
                 host.check_alive().await?;
             }
-            if probe().await {
+            if timeout(PROBE_WITHIN, probe()).await == Ok(true) {
                 return Ok(());
             }
             if let Self::Container(host) = self

@@ -121,7 +121,7 @@ impl SqlServer {
     ///
     /// # Errors
     ///
-    /// If the server does not answer within ten seconds, or returns an error.
+    /// If the server does not answer within [`PATIENCE`](crate::PATIENCE), or returns an error.
     pub async fn query(&self, database: &str, sql: &str) -> io::Result<Vec<Row>> {
         client::query(&self.url(database), sql).await
     }

@@ -2,15 +2,12 @@
 //! test.
 
 use std::io;
-use std::time::Duration;
 
 use sqlx::{AssertSqlSafe, Connection, MySqlConnection, Row as _};
 use tokio::time::timeout;
 
+use crate::eventually::PATIENCE;
 use crate::sql::Row;
-
-/// Time limit for an answer, so that a paused server fails an assertion instead of blocking it.
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 /// Runs `sql` on the server and in the database of `url`.
 pub(crate) async fn query(url: &str, sql: &str) -> io::Result<Vec<Row>> {
@@ -29,7 +26,7 @@ pub(crate) async fn query(url: &str, sql: &str) -> io::Result<Vec<Row>> {
             .map(row)
             .collect::<Result<Vec<Row>, sqlx::Error>>()
     };
-    match timeout(ANSWER_WITHIN, answered).await {
+    match timeout(PATIENCE, answered).await {
         Ok(rows) => rows.map_err(io_error),
         Err(_) => Err(io::ErrorKind::TimedOut.into()),
     }

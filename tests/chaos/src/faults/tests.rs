@@ -20,8 +20,11 @@ use super::node::{How, Node, NodeFault};
 const SILENT: Duration = Duration::from_millis(300);
 
 async fn answers(node: &Node) -> bool {
-    let reply = timeout(SILENT, node.server.command(&["PING"])).await;
-    matches!(reply, Ok(Ok(Reply::Text(_))))
+    matches!(node.server.command(&["PING"]).await, Ok(Reply::Text(_)))
+}
+
+async fn stays_silent(answers: impl Future<Output = bool>) -> bool {
+    timeout(SILENT, answers).await != Ok(true)
 }
 
 /// Whether the node still has its earlier data.
@@ -34,7 +37,7 @@ async fn is_done_and_undone(node: &Arc<Node>, how: How) -> bool {
     assert_eq!(fault.available(), Ok(()), "{how:?}");
     assert!(fault.name().starts_with("node 1 "), "{}", fault.name());
     fault.inject().await.unwrap();
-    assert!(!answers(node).await, "{how:?} is not done");
+    assert!(stays_silent(answers(node)).await, "{how:?} is not done");
     assert!(fault.bites().await);
     fault.undo().await.unwrap();
     eventually(async || answers(node).await).await;
@@ -42,9 +45,7 @@ async fn is_done_and_undone(node: &Arc<Node>, how: How) -> bool {
 }
 
 async fn is_queried(server: &SqlServer) -> bool {
-    timeout(SILENT, server.query("", "SELECT 1"))
-        .await
-        .is_ok_and(|rows| rows.is_ok())
+    server.query("", "SELECT 1").await.is_ok()
 }
 
 async fn is_hurt(server: &Arc<SqlServer>, how: DatabaseHow) {
@@ -54,7 +55,11 @@ async fn is_hurt(server: &Arc<SqlServer>, how: DatabaseHow) {
     };
     assert_eq!(fault.available(), Ok(()), "{how:?}");
     fault.inject().await.unwrap();
-    assert!(!is_queried(server).await, "{} is not done", fault.name());
+    assert!(
+        stays_silent(is_queried(server)).await,
+        "{} is not done",
+        fault.name()
+    );
     fault.undo().await.unwrap();
     eventually(async || is_queried(server).await).await;
 }

@@ -66,7 +66,7 @@ const SLOW: [&str; 17] = [
     "test(/^checks::(clusters|repository)::(.*::)?containers::/)",
     "test(/^checks::transcripts::.*::containers::(redlock|resident)$/)",
     "package(=stock) & test(/^containers::(migrations|scenarios)::/)",
-    "test(/^timed::containers::/)",
+    "package(=stock) & test(/^timed::containers::/)",
     // When a slow writer keeps its role. The long suite runs one hand-over, as a chaos scenario.
     "test(/^timed::slow_writer::/)",
     // The demo gets only fixes, and the long suite has its other tests.

@@ -5,7 +5,6 @@
     reason = "in a test a failed unwrap is a failed test"
 )]
 
-mod containers;
 mod support;
 mod system;
 mod timed;

@@ -2,7 +2,7 @@
 //! chaos` runs them with other seeds, and for longer.
 
 use crate::support::scenarios::scenarios;
-use crate::{containers, timed};
+use crate::timed;
 
 scenarios! {
     lock_killed: "lock-killed",
@@ -45,12 +45,7 @@ scenarios! {
 
 #[test]
 fn every_chaos_scenario_has_a_test() {
-    let tested = [
-        TESTED,
-        containers::scenarios::TESTED,
-        timed::scenarios::TESTED,
-    ]
-    .concat();
+    let tested = [TESTED, timed::containers::TESTED, timed::scenarios::TESTED].concat();
     for scenario in chaos::scenarios() {
         assert!(
             tested.contains(&scenario.name),

@@ -1,3 +1,0 @@
-//! Tests that need a container engine.
-
-pub(crate) mod scenarios;

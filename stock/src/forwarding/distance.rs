@@ -1,8 +1,8 @@
 //! Decides whether this instance is too far from the database to be the writer. It does no I/O.
 //!
-//! The measure is the round trip of a read that waits for no lock, disk or free connection. The
-//! time of a forwarded request would not do: it also rises with load, and a slow link between two
-//! instances looks the same from both ends, so the role would circle.
+//! The measure is the quicker round trip of two reads that wait for no lock, disk or free
+//! connection. The time of a forwarded request would not do: it also rises with load, and a slow
+//! link between two instances looks the same from both ends, so the role would circle.
 //!
 //! The writer's *best* recent round trip is compared with a sender's *worst*. The instances measure
 //! at different moments, so anything else would move the role when the database slows down or

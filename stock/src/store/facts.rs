@@ -93,13 +93,16 @@ impl Store {
     }
 
     /// Returns a random number that distinguishes this database from those of other shops. The
-    /// first call generates it. Also returns the round trip of the read, without the wait for a
-    /// connection.
+    /// first call generates it. Also returns the quicker round trip of two reads, without the wait
+    /// for a connection.
     pub(crate) async fn get_or_create_shop_number(&self) -> Result<(u64, RoundTrip), StoreError> {
         let mut session = self.reads.acquire_session().await?;
-        let read = session.fetch_all(select_fact(SHOP_NUMBER_FACT));
-        let (found, round_trip) = RoundTrip::of(read).await;
+        let read = || select_fact(SHOP_NUMBER_FACT);
+        let (found, first) = RoundTrip::of(session.fetch_all(read())).await;
+        found?;
+        let (found, second) = RoundTrip::of(session.fetch_all(read())).await;
         let found = found?;
+        let round_trip = first.quicker(second);
         session.return_to_pool();
         if let Some(row) = found.first() {
             return Ok((parse_number(row)?, round_trip));

@@ -32,6 +32,15 @@ impl RoundTrip {
         let at_most = sent.elapsed();
         (response, Self { at_least, at_most })
     }
+
+    /// The bounds of the quicker of two round trips. Distance delays both, whereas a brief stall
+    /// delays only one.
+    pub(super) fn quicker(self, other: Self) -> Self {
+        Self {
+            at_least: self.at_least.min(other.at_least),
+            at_most: self.at_most.min(other.at_most),
+        }
+    }
 }
 
 #[cfg(test)]

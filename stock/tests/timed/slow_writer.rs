@@ -1,9 +1,13 @@
 //! The writer's role follows the distance to the database.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use rustix::process::Signal;
-use testkit::{Mode, PATIENCE, Proxy, eventually};
+use testkit::{Delivery, Mode, PATIENCE, Proxy, eventually};
+use tokio::task::block_in_place;
+use url::Url;
 
 use crate::support::buyers::{Buyer, Buyers, Wish};
 use crate::support::shop::{Instance, RECEIVED, SENT, Shop, figure};
@@ -23,9 +27,16 @@ struct Linked {
 
 impl Linked {
     async fn start(shop: &Shop) -> Self {
-        let link = Proxy::start(shop.database.server().addr()).await;
-        let database = shop.database.url_through(&link);
-        let instance = shop.instance(&[("DATABASE_URL", &database)]).await;
+        Self::behind(shop, Proxy::start(shop.database.server().addr()).await).await
+    }
+
+    async fn behind(shop: &Shop, link: Proxy) -> Self {
+        let mut database: Url = shop.database.url_through(&link).parse().unwrap();
+        // Without TLS, a hook can recognise statements.
+        database
+            .query_pairs_mut()
+            .append_pair("ssl-mode", "DISABLED");
+        let instance = shop.instance(&[("DATABASE_URL", database.as_str())]).await;
         Self { instance, link }
     }
 
@@ -48,8 +59,8 @@ impl Linked {
 }
 
 /// Starts a sale at two instances. The first is the writer.
-async fn sale(shop: &Shop) -> ([Linked; 2], Buyers) {
-    let (writer, sender) = (Linked::start(shop).await, Linked::start(shop).await);
+async fn sale(shop: &Shop, sender: Linked) -> ([Linked; 2], Buyers) {
+    let writer = Linked::start(shop).await;
     writer.instance.client.make(1, 1_000_000).await;
     let mut buyers = Buyers::default();
     writer.sell_to(&mut buyers);
@@ -74,7 +85,7 @@ async fn sell_for(buyers: &Buyers, seconds: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_writer_far_from_the_database_hands_over_once_and_returns_only_if_no_other_is_busy() {
     let shop = Shop::open().await;
-    let ([far, near], buyers) = sale(&shop).await;
+    let ([far, near], buyers) = sale(&shop, Linked::start(&shop).await).await;
     far.link.set(FAR);
     eventually(async || near.is_writer().await && far.figure(SENT).await > 0.0).await;
     let mut units = sold(buyers).await;
@@ -101,9 +112,35 @@ async fn a_writer_far_from_the_database_hands_over_once_and_returns_only_if_no_o
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_far_writer_hands_over_even_if_every_second_timed_read_of_the_sender_stalls() {
+    let shop = Shop::open().await;
+    let reads = Arc::new(AtomicUsize::new(0));
+    let stalling = Proxy::with_hook(shop.database.server().addr(), {
+        let reads = reads.clone();
+        move |_, bytes| {
+            let reads_shop_number = String::from_utf8_lossy(bytes).contains("shop");
+            if reads_shop_number && reads.fetch_add(1, Ordering::Relaxed).is_multiple_of(2) {
+                block_in_place(|| std::thread::sleep(Duration::from_millis(100)));
+            }
+            Delivery::Whole
+        }
+    });
+    let sender = Linked::behind(&shop, stalling.await).await;
+    let ([far, near], buyers) = sale(&shop, sender).await;
+    far.link.set(FAR);
+    eventually(async || near.is_writer().await).await;
+    assert_eq!(far.hand_overs(), 1);
+    assert!(
+        reads.load(Ordering::Relaxed) >= 8,
+        "too few reads were seen"
+    );
+    sold(buyers).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_writer_stays_while_the_database_slows_down_and_recovers_for_all_instances() {
     let shop = Shop::open().await;
-    let (instances, buyers) = sale(&shop).await;
+    let (instances, buyers) = sale(&shop, Linked::start(&shop).await).await;
     for mode in [Mode::Forward, FAR, Mode::Forward] {
         instances
             .iter()

@@ -111,9 +111,9 @@ impl Receiver {
         let mut distance = self.member.distance.lock();
         if let Some(own) = distance.give_way_if_further_than(sender) {
             tracing::warn!(
-                "handing over the writer's role, because a round trip to the database takes \
-                 {own:.1?} from this instance but {sender:.1?} from another. Unless this instance \
-                 is meant to be that far away, check its network"
+                "handing over the writer's role, because a round trip to the database takes at \
+                 least {own:.1?} from this instance but at most {sender:.1?} from another. Unless \
+                 this instance is meant to be that far away, check its network"
             );
         }
         if distance.has_given_way() {

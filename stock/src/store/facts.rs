@@ -97,6 +97,7 @@ impl Store {
     /// for a connection.
     pub(crate) async fn get_or_create_shop_number(&self) -> Result<(u64, RoundTrip), StoreError> {
         let mut session = self.reads.acquire_session().await?;
+        // The first read is only timed.
         let read = || select_fact(SHOP_NUMBER_FACT);
         let (found, first) = RoundTrip::of(session.fetch_all(read())).await;
         found?;

@@ -120,6 +120,7 @@ async fn a_far_writer_hands_over_even_if_every_second_timed_read_of_the_sender_s
         move |_, bytes| {
             let reads_shop_number = String::from_utf8_lossy(bytes).contains("shop");
             if reads_shop_number && reads.fetch_add(1, Ordering::Relaxed).is_multiple_of(2) {
+                // This is the stall: the proxy holds the read back until the hook returns.
                 block_in_place(|| std::thread::sleep(Duration::from_millis(100)));
             }
             Delivery::Whole
